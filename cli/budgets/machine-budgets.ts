@@ -57,7 +57,11 @@ export function machineBudgets(
       const all = await askForBudgets(terminal, search, state);
       const asked = all.filter(({ sidecar }) => pid === undefined || String(sidecar.pid) === pid);
       const holders = pid === undefined ? withSaved(asked, search, folder) : asked;
-      const found = await selectBudgets(holders, search.limit, folder);
+      const found = await selectBudgets(
+        holders.map((each) => inProject(each, search)),
+        search.limit,
+        folder,
+      );
       sharing = all.filter(({ place }) => place === found.place);
       // A suspended run does not matter if a responding process shares the budget with it.
       const isServed = found.buckets.some((each) => !runOf(each) && enforcing(sharing, each).length > 0);
@@ -87,6 +91,16 @@ function notAtPid(pid: string, isRunning: boolean): Problem {
 
 function placeOf(folder: string): string {
   return `in ${realPathOf(folder)}`;
+}
+
+function inProject(holder: BudgetHolder, { project }: BudgetSearch): BudgetHolder {
+  const isOwn = (ruleId: string): boolean =>
+    project === undefined || project === (partsOfRule(ruleId).project ?? '');
+  return {
+    ...holder,
+    rules: holder.rules.filter(isOwn),
+    buckets: holder.buckets.filter(({ ruleId }) => isOwn(ruleId)),
+  };
 }
 
 async function askForBudgets({ env }: Terminal, search: BudgetSearch, state?: string) {

@@ -5,8 +5,10 @@ import { partsOfRule } from '../../core/budgets/budget-name.ts';
 import { isNamed, keyIdOfBucket } from '../../core/budgets/budget-search.ts';
 import { dollarColumn } from '../../core/call/dollars.ts';
 import { parseRunName } from '../../core/call/pod-name.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
 import type { UsageRecord } from '../../core/key/durable-usage.ts';
 import { listBlocked } from '../../core/page/blocked.ts';
+import type { PageState } from '../../core/page/page-source.ts';
 import { toSteps } from '../../core/page/shown-limits.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { type KeyView, toKeyId } from '../../core/view/limit-view.ts';
@@ -145,8 +147,7 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
       .join(''),
   );
   const [saved = [], ...elsewhere] = folders.map((each) => readSavedBudgets(each).filter(hasUsage));
-  const tables =
-    saved.length === 0 ? [] : [renderSaved(folder, withCurrentLimits(saved, state.limits), terminal)];
+  const tables = saved.length === 0 ? [] : [renderSaved(folder, withCurrentLimits(saved, state), terminal)];
   for (const [at, records] of elsewhere.entries())
     if (records.length > 0) tables.push(`In ${folders[at + 1]}:\n${render(records, style)}`);
   tables.push(...renderUnsaved(live, style));
@@ -178,12 +179,22 @@ function renderUnsaved(live: readonly LiveView[], style: OutputStyle): string[] 
   return tables;
 }
 
-/** A record has the highest limit of its period. Replaces that with the current one, if its policy is known. */
-function withCurrentLimits(records: readonly UsageRecord[], limits: readonly KeyView[]): UsageRecord[] {
+/**
+ * A record has the highest limit of its period. Replaces that with the current one if its policy is known, and omits a
+ * budget that this policy no longer has.
+ */
+function withCurrentLimits(
+  records: readonly UsageRecord[],
+  { limits, omittedKeys }: PageState,
+): UsageRecord[] {
   const sizes = new Map(limits.toReversed().map((limit) => [toKeyId(limit), limit.burst]));
-  return records.map((record) => {
+  const policies = Map.groupBy(limits, ({ policy, project }) => `${policy}/${project}`);
+  return records.flatMap((record) => {
+    const { namespace, policy: name, project, limit, unit = 'Requests' } = partsOfRule(record.ruleId);
+    const known =
+      omittedKeys === 0 ? policies.get(`${policyLabel({ namespace, name })}/${project}`) : undefined;
+    if (known?.every((each) => each.limit !== limit)) return [];
     const size = sizes.get(keyIdOfBucket(record));
-    const { unit = 'Requests' } = partsOfRule(record.ruleId);
     return size === undefined ? record : { ...record, mostAllowed: toSteps(unit, size) };
   });
 }

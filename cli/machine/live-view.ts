@@ -7,10 +7,10 @@ import type { PageLimit, PageState } from '../../core/page/page-source.ts';
 import { type KeyView, toKeyId } from '../../core/view/limit-view.ts';
 import { sumUsage } from '../../sidecar/observe/records/usage-totals.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
+import { listBudgetIds, withUsageFile } from '../../sidecar/state/usage/usage-list.ts';
 import { askAll, type Machine, type SidecarReply, savesIn } from './machine.ts';
 import { isUsed } from './merge-views.ts';
 import type { LocalSidecar } from './registry.ts';
-import { readSavedBudgets } from './saved-budgets.ts';
 
 export type LiveView = { readonly sidecar: LocalSidecar; readonly view: TopView };
 
@@ -35,8 +35,10 @@ export type ScopedView = Omit<TopView, 'limits'> & Pick<PageState, 'limits'>;
 /** Prepares views for `mergeViews`. A key that several processes count separately gets the part `pid`. */
 export function reconcileViews(machine: Machine, live: readonly LiveView[]): ScopedView[] {
   const copies = Map.groupBy(live.flatMap(({ view }) => view.limits).filter(isUsed), toKeyId);
-  const saved = attempt(() => (machine.folder === undefined ? [] : readSavedBudgets(machine.folder))) ?? [];
-  const savedNames = new Set(saved.map(({ ruleId }) => partsOfRule(ruleId).name));
+  const { folder } = machine;
+  const saved =
+    attempt(() => (folder === undefined ? [] : withUsageFile(folder, 'read', listBudgetIds))) ?? [];
+  const savedNames = new Set(saved.map((ruleId) => partsOfRule(ruleId).name));
   const reconcile = (limit: KeyView, sidecar: LocalSidecar): PageLimit => {
     const { storage, pid, origin } = sidecar;
     const isBudget = limit.period !== undefined;

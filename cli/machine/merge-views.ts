@@ -1,7 +1,7 @@
 // Merges the views of several sidecars: those of a machine, or of a namespace.
 
 import type { PageLimit } from '../../core/page/page-source.ts';
-import { type KeyView, toKeyId } from '../../core/view/limit-view.ts';
+import { type KeyView, rankOfKey, toKeyId } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/observe/views/top-view.ts';
 
 /** An agent with its rates over the last minute, including denied calls. */
@@ -35,7 +35,7 @@ export function mergeViews(views: readonly TopView[]): MergedView {
 export function mergeLimits(all: readonly PageLimit[]): PageLimit[] {
   const used = new Set(all.filter(isUsed).map((limit) => toKeyId({ ...limit, key: {} })));
   const keys = all.filter((limit) => isUsed(limit) || !used.has(toKeyId(limit)));
-  keys.sort((a, b) => Number(!a.shortage) - Number(!b.shortage) || b.usedPercent - a.usedPercent);
+  keys.sort((a, b) => rankOfKey(b) - rankOfKey(a));
   return [...Map.groupBy(keys, (limit) => toKeyId(limit) + limit.burst).values()].flatMap((copies) =>
     copies.slice(0, 1).map((limit) => ({ ...limit, scopes: copies.flatMap(({ scopes = [] }) => scopes) })),
   );

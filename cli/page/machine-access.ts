@@ -112,8 +112,8 @@ function createActions(terminal: Terminal, state: string | undefined, codes: Cod
     changeBudget: async (action) => {
       await authenticate((each) => spendsFrom(each, action.bucket));
       // An undo comes without the search that tells `budgets` which processes enforce the budget.
-      const { name } = partsOfRule(action.bucket.ruleId);
-      await budgets.findBudgets({ limit: name, key: valuesOfBucket(action.bucket) });
+      const { name, project = '' } = partsOfRule(action.bucket.ruleId);
+      await budgets.findBudgets({ limit: name, key: valuesOfBucket(action.bucket), project });
       return budgets.changeBudget(action);
     },
   };

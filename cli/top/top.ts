@@ -140,9 +140,10 @@ export async function pollControlPlane(
 ): Promise<readonly string[] | undefined> {
   const view = await fetchControlPlane(addresses);
   if (view === undefined) return undefined;
+  const fetching = fetchBlocked(addresses);
   let today: SpentToday | undefined;
   for (const address of addresses) today ??= await fetchSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
-  const blocked = await fetchBlocked(addresses);
+  const blocked = await fetching;
   if (asJson) return [JSON.stringify({ ...view, today, blocked })];
   return withSpentToday(withBlocked(controlPlanePage(view, control, style), blocked, style), today);
 }

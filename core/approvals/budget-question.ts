@@ -63,15 +63,22 @@ export function toBudgetQuestion(
 }
 
 /**
- * Returns the default top-up. For ArgumentSum, the amount is rounded up to a multiple of the usual top-up. The amount
+ * Returns the default top-up, which covers any debt. For ArgumentSum, the amount is rounded up to a multiple of the usual top-up. The amount
  * is printed and recorded, so it must not reveal an argument's value.
  */
-function amountFor(rule: LimitRule, call: Call, { quota, requested, remaining }: Violation): number {
+function amountFor(
+  rule: LimitRule,
+  call: Call,
+  { quota, requested, remaining, debt = 0 }: Violation,
+): number {
   const share = quota * USUAL_SHARE;
   const summand = sumsOf([rule], call)?.[rule.id];
-  return Math.max(
-    share,
-    summand === undefined ? requested - remaining : share * Math.ceil((summand - remaining) / share),
+  return (
+    debt +
+    Math.max(
+      share,
+      summand === undefined ? requested - remaining : share * Math.ceil((summand - remaining) / share),
+    )
   );
 }
 

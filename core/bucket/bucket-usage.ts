@@ -34,13 +34,13 @@ export function usageOf(table: BucketTable, row: BucketIndex, nowMs: number): Sa
     const { endMs, lowered, extras, idleEnd, setBack } = table.budgetOf(row);
     const [chunk, accounts] = [table.chunks.get(row), table.accounts.get(row)];
     const mostAllowed = table.drawn.has(row) ? capacity : table.limitOf(row) + lowered;
-    const need = needOf(table, row, nowMs);
+    const needed = needOf(table, row, nowMs);
     const usage = {
       used,
       wallMs,
       mostAllowed,
       periodEndMs: endMs,
-      ...(need?.isLatest && { needed: need.amount }),
+      ...(needed !== undefined && { needed }),
     };
     const isPlain = (extras ?? idleEnd ?? setBack ?? chunk ?? accounts) === undefined;
     return isPlain ? usage : { ...usage, extras, idleEnd, setBack, chunk, accounts };

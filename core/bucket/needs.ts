@@ -14,9 +14,10 @@ export function recordBudgetNeed(
   table.needs.set(row, { amount, used: table.capacityOf(row) - left, untilMs: table.periodEndMs(row) });
 }
 
-/** Like `recordBudgetNeed`, for a dry run. No call may follow it, so it is never the latest need, and is not saved. */
+/** Like `recordBudgetNeed`, for a dry run. No call may follow it, so it counts as if a smaller call had. */
 export function suspectBudgetNeed(table: BucketTable, row: BucketIndex, amount: number, nowMs: number): void {
-  if (!needOf(table, row, nowMs)?.isLatest) recordBudgetNeed(table, row, amount, Number.POSITIVE_INFINITY);
+  if ((needOf(table, row, nowMs) ?? 0) <= Math.max(0, table.levelOf(row)))
+    recordBudgetNeed(table, row, amount, Number.POSITIVE_INFINITY);
 }
 
 /** Records what a call needed from a rate or a concurrency limit, until the monotonic time of its retry. */
@@ -24,13 +25,15 @@ export function recordRateNeed(table: BucketTable, row: BucketIndex, amount: num
   table.needs.set(row, { amount, used: Number.POSITIVE_INFINITY, untilMs: table.wallMs(retryMs) });
 }
 
-/** The unexpired need, if any. `isLatest` is false once a budget has been charged for a smaller call. */
-export function needOf(
-  table: BucketTable,
-  row: BucketIndex,
-  nowMs: number,
-): { readonly amount: number; readonly isLatest: boolean } | undefined {
+/**
+ * What the next call needs, if that is known. Once a budget has been charged for a smaller call, the need counts only if
+ * half of its limit is spent, so that one unusually large call does not mark it as short for the rest of its period.
+ */
+export function needOf(table: BucketTable, row: BucketIndex, nowMs: number): number | undefined {
   const need = table.needs.get(row);
   if (need === undefined || need.untilMs <= table.wallMs(nowMs)) return undefined;
-  return { amount: need.amount, isLatest: table.capacityOf(row) - table.levelOf(row) <= need.used };
+  const level = table.levelOf(row);
+  return table.capacityOf(row) - level <= need.used || 2 * level <= table.limitOf(row)
+    ? need.amount
+    : undefined;
 }

@@ -17,7 +17,12 @@ const MAX_FOUND = 10;
  * `limit`: `NAMESPACE/POLICY/LIMIT`, `/POLICY/LIMIT`, or `POLICY/LIMIT` for any namespace. `LIMIT` alone is for any
  * policy, and `NAMESPACE//LIMIT` for any policy of a namespace. `key`: the values of some or all key parts.
  */
-export type BudgetSearch = { readonly limit: string; readonly key: Readonly<Record<string, string>> };
+export type BudgetSearch = {
+  readonly limit: string;
+  readonly key: Readonly<Record<string, string>>;
+  /** On a machine, selects among equally named budgets of several policy files. It is '' for the first of them. */
+  readonly project?: string;
+};
 
 /** A search result. `rules` lists the ids of all budgets. `buckets` is a deduplicated subset of the matching keys. */
 export type FoundBudgets = { readonly rules: readonly string[]; readonly buckets: readonly BucketName[] };

@@ -421,7 +421,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     shares?.beforeSettling(chain.rows, nowMs);
     const emptied = this.#countBudgetUsage(reservation, chain, actual);
     this.#engine.settle(reservation, actual, nowMs);
-    // The call that empties a budget is the best guess at what the next one needs.
+    // The estimate of the call that empties a budget is the best guess at what the next one needs.
     for (const [row, units] of emptied ?? [])
       if (this.#buckets.levelOf(row) + this.#engine.returnableOf(row) <= 0)
         recordBudgetNeed(this.#buckets, row, units);
@@ -432,7 +432,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return true;
   }
 
-  /** Returns the budgets that the call leaves empty, each with the most that it took. Undefined if there are none. */
+  /** Returns the budgets that the call leaves empty, each with the call's estimate. Undefined if there are none. */
   #countBudgetUsage(
     reservation: ReservationId,
     { rows, unitAt, sums }: Chain,
@@ -446,8 +446,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       const charge = this.#engine.budgetChargeAt(reservation, at);
       const units = toAmount(reported ?? Number.NaN, charge);
       this.durable?.countUsage(row, units);
-      if (units > 0 && this.#buckets.levelOf(row) + charge <= units)
-        emptied = (emptied ?? new Map()).set(row, Math.max(units, charge));
+      if (charge > 0 && this.#buckets.levelOf(row) + charge <= units)
+        emptied = (emptied ?? new Map()).set(row, charge);
     }
     return emptied;
   }

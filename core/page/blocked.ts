@@ -4,6 +4,7 @@ import type { Approval } from '../approvals/approval.ts';
 import { describeScope, rememberScopesOf } from '../approvals/remembered.ts';
 import { toVisible } from '../approvals/shown-call.ts';
 import { UNIT_TABLE } from '../call/unit.ts';
+import { hashString } from '../common/hash-string.ts';
 import type { Reason } from '../denial/denial.ts';
 import { needsClusterRights } from '../stops/stop-action.ts';
 import { toResetMinute } from '../subscriptions/plan-window.ts';
@@ -55,7 +56,8 @@ export function toBlocked(cause: BlockCause, context: ViewerContext): Blocked {
 
 /** The rows of all causes in a state, for a command of a user who may read all of it. */
 export function listBlocked(state: PageState, now: ZonedMoment): Blocked[] {
-  const context = { ...now, reads: 'all', shown: 'all', acts: new Set<string>(), toId: () => '' } as const;
+  const toId = (text: string): string => hashString(text).toString(36);
+  const context = { ...now, reads: 'all', shown: 'all', acts: new Set<string>(), toId } as const;
   return new Scene(state, context).causes.toSorted(compareCauses).map((cause) => toBlocked(cause, context));
 }
 

@@ -10,7 +10,7 @@ import { REASON_RULES } from '../denial/deny-class.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import { hasWildcard } from '../policy/value/glob.ts';
 import { activeAt } from '../stops/stop-action.ts';
-import { MAX_KEYS } from '../view/limit-view.ts';
+import { isBroad, MAX_KEYS } from '../view/limit-view.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState, PageStop } from './page-source.ts';
 import type { ShownLimit, ShownLimits } from './shown-limits.ts';
@@ -50,6 +50,8 @@ export type CauseInputs = Pick<PageState, 'stops' | 'approvals' | 'policiesWithS
   readonly limits: ShownLimits;
 };
 
+const MAX_SEPARATE_KEYS = 8;
+
 /** The reasons that no limit shows, and that also apply to the agent's next call. */
 const FAULTS: ReadonlySet<Reason | undefined> = new Set<Reason>([
   'PROVIDER_REFUSES',
@@ -80,21 +82,23 @@ export function findCauses(
     const others = isComplete ? [] : whole.slice(1).map(({ limit }) => limit);
     return shown.map((each) => ({ ...each, others, agent: toNamed(activity) }));
   });
-  const limits = [...groupBy(denying, (each) => (isComplete ? each.limit : groupOfLimit(each))).values()].map(
-    (group): BlockCause => {
-      const [{ limit, covers, others }] = group;
-      return {
-        kind: 'limit',
-        state: covers === undefined ? 'denied' : 'partly',
-        limit,
-        covers,
-        others,
-        untilMs: group.reduce((last, each) => Math.max(last, endOf(each.limit)), 0),
-        hasOneKey: group.every((each) => each.limit === limit),
-        agents: distinct(group.map(({ agent }) => agent)),
-      };
-    },
-  );
+  // Each key needs its own top-up, so keys share a line only if there are too many.
+  const isFew = isComplete || new Set(denying.map(({ limit }) => limit)).size <= MAX_SEPARATE_KEYS;
+  const limits = [
+    ...groupBy(denying, (each) => groupOfLimit(each) + (isFew ? each.limit.row.id : '')).values(),
+  ].map((group): BlockCause => {
+    const [{ limit, covers, others }] = group;
+    return {
+      kind: 'limit',
+      state: covers === undefined ? 'denied' : 'partly',
+      limit,
+      covers,
+      others,
+      untilMs: group.reduce((last, each) => Math.max(last, endOf(each.limit)), 0),
+      hasOneKey: group.every((each) => each.limit === limit),
+      agents: distinct(group.map(({ agent }) => agent)),
+    };
+  });
   return [
     ...findStops(agents, seen, context),
     ...requests.map(({ cause }) => cause),
@@ -128,10 +132,9 @@ export function groupOfLimit({
   covers,
   others,
 }: DenyingLimit & { others: readonly ShownLimit[] }): string {
-  const { policy, name, quota, period, windowSeconds, runOf } = limit.row;
+  const { policy, name, quota, period, windowSeconds } = limit.row;
   const names = others.map(({ row }) => row.name);
-  const run = runOf && limit.row.id;
-  return JSON.stringify([policy, name, quota, windowSeconds, period && endOf(limit), run, covers, names]);
+  return JSON.stringify([policy, name, quota, windowSeconds, period && endOf(limit), covers, names]);
 }
 
 /** Returns a key that groups equal faults. */
@@ -247,7 +250,11 @@ function isUnlisted({ reason, violation, detail }: LimitedDecision, seen: CauseI
   const { period, per } = violation;
   const isLocal = period === undefined && (per.includes('pod') || per.includes('session'));
   const isCluster = seen.policiesWithSelectors !== undefined;
-  return (isLocal && isCluster) || detail === OVERFLOW_DETAIL || seen.limits.blocking.length >= MAX_KEYS;
+  return (
+    (isLocal && isCluster) ||
+    detail === OVERFLOW_DETAIL ||
+    (isBroad(per) ? seen.limits.broadBlocking : seen.limits.blocking.length) >= MAX_KEYS
+  );
 }
 
 function toNamed({ agent: name, namespace }: Pick<AgentActivity, 'agent' | 'namespace'>): NamedAgent {

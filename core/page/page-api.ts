@@ -60,6 +60,8 @@ export type LimitRow = {
   readonly key: Readonly<Record<string, string>>;
   /** The attributes by which the limit is keyed. `key` is empty while the limit is unused. */
   readonly per: readonly string[];
+  /** The policy file, if another one has a limit with the same name. */
+  readonly file?: string | undefined;
   /** If the key is that of a run, the run's agent. */
   readonly runOf?: string | undefined;
   readonly unit: Unit;

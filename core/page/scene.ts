@@ -66,7 +66,8 @@ export class Scene {
     const { activity, standing } = this.#judge(namespace, name);
     const state = this.blocked.get(place)?.state ?? standing.state;
     if (state !== undefined) return state;
-    const { heldCalls, openCalls, lastAllowedMs } = activity;
+    const { heldCalls, openCalls, lastAllowedMs, hasEnded } = activity;
+    if (hasEnded) return 'idle';
     if (heldCalls > 0) return 'held';
     if (openCalls > 0 || lastAllowedMs > this.context.wallMs - RUNNING_MS) return 'running';
     return this.#isCluster || this.agents.has(place) ? 'idle' : null;

@@ -71,20 +71,35 @@ export function toFaultSentence(
 /** The sentence for a limit that denies calls: which limit, which calls, until when, and what helps. */
 export function toLimitSentence(cause: LimitCause, context: SentenceContext): string {
   const { limit, covers, others, untilMs, hasOneKey } = cause;
-  const { it, verb } = covers === undefined ? wordsFor(context) : { it: 'They', verb: 'continue' };
-  // A viewer who may not see a limit learns only what the denials of its agents say.
-  const quota = toSteps(limit.row.unit, limit.view.quota);
-  const row = limit.isVisible ? limit.row : { ...limit.row, quota, used: quota, topUp: null };
-  const what = describeLimitState(row, limit.view.shortage?.isPaced === true, covers, context);
-  const also = others.length === 0 ? '' : ` Calls are also denied by ${others.map(nameOf).join(' and ')}.`;
-  const denies = covers === undefined ? '' : ` It denies only ${covers}.`;
+  const [row, rest] = [toDisclosed(limit), others.map(toDisclosed)];
+  const { isPaced = false, needsApproval } = limit.view.shortage ?? {};
+  const agents = context.isMany ? 'These agents continue' : 'The agent continues';
   const at = Number.isFinite(untilMs) ? `at ${describeTime(untilMs, context)}` : '';
-  const topUp =
-    hasOneKey && others.length === 0 && row.topUp
-      ? ` by at least ${describeAmount(row.unit, row.topUp)}`
-      : '';
-  const end = describeEnd(row, at, `if you top up the budget${others.length === 0 ? topUp : 's'}`);
-  return `The limit ${nameOf(limit)} ${what}.${also}${denies} ${it} ${verb} ${end}.`;
+  const topUp = `if you top up ${hasOneKey ? describeTopUps([row, ...rest]) : 'the budgets'}`;
+  return [
+    `The limit ${nameOf(row)} ${describeLimitState(row, isPaced, covers, context)}.`,
+    rest.length > 0 && `Calls are also denied by ${rest.map(nameOf).join(' and ')}.`,
+    covers !== undefined && `It denies only ${covers}.`,
+    `${covers === undefined ? agents : 'Those calls continue'} ${describeEnd(row, at, topUp)}.`,
+    needsApproval && 'The next call will request approval.',
+  ]
+    .filter(Boolean)
+    .join(' ');
+}
+
+/** A viewer who may not see a limit learns only what the denials of its agents say. */
+function toDisclosed({ row, view, isVisible }: ShownLimit): LimitRow {
+  const quota = toSteps(row.unit, view.quota);
+  return isVisible ? row : { ...row, quota, used: quota, topUp: null };
+}
+
+function describeTopUps(rows: readonly LimitRow[]): string {
+  const toText = ({ unit, topUp }: LimitRow): string =>
+    topUp ? ` by at least ${describeAmount(unit, topUp)}` : '';
+  return rows
+    .filter(({ period }) => period !== null)
+    .map((row) => (rows.length === 1 ? 'the budget' : nameOf(row)) + toText(row))
+    .join(' and ');
 }
 
 function describeLimitState(
@@ -97,10 +112,10 @@ function describeLimitState(
   const parts = row.per.filter((part) => part !== 'tenant');
   const allowance = `(${describeAllowance(row)}${parts.length === 0 ? '' : `, for each ${parts.join(' and ')}`})`;
   if (isPaced) return `${allowance} is being spent ahead of its pace`;
-  const isOwn = context.isMany !== true || parts.length === 0;
-  if (row.period === null || row.used >= row.quota || !isOwn) return `${allowance} is used up`;
+  if (context.isMany === true && parts.length > 0) return `${allowance} has no room for their next calls`;
+  if (row.period === null || row.used >= row.quota) return `${allowance} is used up`;
   const rest = describeAmount(row.unit, row.quota - row.used);
-  return `${allowance} ${covers === undefined ? `is too low for the next call, with ${rest} left` : 'is nearly used up'}`;
+  return `${allowance} ${covers === undefined ? `is too low for the next call, with ${rest} left` : `has ${rest} left`}`;
 }
 
 function describeEnd({ quota, period }: LimitRow, at: string, topUp: string): string {
@@ -109,8 +124,8 @@ function describeEnd({ quota, period }: LimitRow, at: string, topUp: string): st
   return at === '' ? topUp : `${at}, or immediately ${topUp}`;
 }
 
-function nameOf({ row }: ShownLimit): string {
-  return limitLabel(row.policy, row.name);
+function nameOf(row: LimitRow): string {
+  return limitLabel(row.policy, row.name) + (row.file === undefined ? '' : ` in ${row.file}`);
 }
 
 /** The sentence for an open approval request. It never contains the arguments of a tool call. */
@@ -137,7 +152,7 @@ export function toApprovalSentence(
       ];
   const waits = isWaiting ? held : ended;
   const cause =
-    limit && `The limit ${nameOf(limit)} ${describeLimitState(limit.row, false, undefined, context)}.`;
+    limit && `The limit ${nameOf(limit.row)} ${describeLimitState(limit.row, false, undefined, context)}.`;
   return `${cause ?? 'A budget is exhausted.'} ${waits} if you top up the budget.`;
 }
 

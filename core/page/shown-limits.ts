@@ -4,7 +4,7 @@ import { toPartName } from '../call/pod-name.ts';
 import { UNIT_TABLE, UNITS, type Unit } from '../call/unit.ts';
 import { PERIODS, periodAt } from '../common/calendar.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
-import { toKeyId } from '../view/limit-view.ts';
+import { isBroad, toKeyId } from '../view/limit-view.ts';
 import type { LimitRow } from './page-api.ts';
 import type { PageLimit, PageState } from './page-source.ts';
 import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
@@ -21,10 +21,12 @@ export type ShownLimit = {
 };
 
 export class ShownLimits {
-  /** The limits that the viewer may see, most used first. */
+  /** The limits that the viewer may see: those that block, and then the most used. */
   readonly all: readonly ShownLimit[];
   /** The limits that deny the next call. They block the viewer's agents even if the viewer may not see them. */
   readonly blocking: readonly ShownLimit[];
+  /** How many of them satisfy `isBroad`. */
+  readonly broadBlocking: number;
   readonly #byValue = new Map<string, ShownLimit[]>();
 
   constructor({ limits, pod = '' }: Pick<PageState, 'limits' | 'pod'>, context: ViewerContext) {
@@ -38,9 +40,10 @@ export class ShownLimits {
         row: toRow(found.view, context, pod),
       }))
       .map((found) => ({ ...found, endMs: endOf(found.row, found.view) }))
-      .sort((a, b) => shareOf(b.row) - shareOf(a.row));
+      .sort((a, b) => Number(b.row.isBlocking) - Number(a.row.isBlocking) || shareOf(b.row) - shareOf(a.row));
     this.all = known.filter(({ isVisible }) => isVisible);
     this.blocking = known.filter(({ row }) => row.isBlocking);
+    this.broadBlocking = this.blocking.filter(({ view }) => isBroad(view.per)).length;
     for (const limit of this.all) {
       const owner = isCommon(limit.row) ? { namespace: limit.namespace ?? '' } : {};
       for (const [part, value] of Object.entries({ ...limit.row.key, ...owner }))
@@ -110,8 +113,9 @@ function toRow(view: PageLimit, { acts, toId }: ViewerContext, pod: string): Lim
     policy,
     name,
     key,
-    per: (view.per ?? Object.keys(key)).map((part) => toPartName(part, pod)),
+    per: (view.per ?? Object.keys(key)).map((part) => toPartName(part, key[part] ?? pod)),
     runOf: view.runOf,
+    file: view.file,
     unit,
     period,
     windowSeconds,

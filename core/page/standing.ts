@@ -145,7 +145,7 @@ function withOwner(calls: string, { row }: ShownLimit): string {
     ([part]) => ![...TARGET_KEY_PARTS, 'agent', 'tenant'].includes(part),
   );
   const owner = describeOwner({ ...row, key: Object.fromEntries(own) });
-  return owner === '' ? `${calls} under this policy` : `${calls} of ${owner}`;
+  return owner === '' ? `${calls} of the runs that load its policy` : `${calls} of ${owner}`;
 }
 
 function compareLimits(a: DenyingLimit, b: DenyingLimit): number {

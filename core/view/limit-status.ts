@@ -200,7 +200,7 @@ export class LimitStatusReader {
       status,
       usedPerS,
       budget,
-      shortage: findShortage(this.#buckets, { ...status, row, left }, nowMs),
+      shortage: findShortage(this.#buckets, { rule, row, left }, nowMs),
     };
   }
 
@@ -230,7 +230,7 @@ export class LimitStatusReader {
     const need = needOf(this.#buckets, row, nowMs);
     return {
       endMs: endMs === Number.MAX_SAFE_INTEGER ? Number.POSITIVE_INFINITY : endMs,
-      isUsedUp: need !== undefined && remaining < need.amount && usedPercent >= 50,
+      isUsedUp: need !== undefined && remaining < need && usedPercent >= 50,
       reserved: isSpending(this.#buckets, row) ? this.#returnableOf(row) : 0,
       isResumed: this.#isResumed(row),
     };

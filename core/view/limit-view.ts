@@ -5,6 +5,7 @@ import type { Call } from '../call/call.ts';
 import { policyLabel } from '../denial/denial.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import { toAmountOf } from '../policy/value/amount.ts';
+import { hasWildcard } from '../policy/value/glob.ts';
 import { type KeyStatus, type LimitStatus, toKeyByPart } from './limit-status.ts';
 import { FORBIDS_ALL, type LimitShortage } from './shortage.ts';
 
@@ -54,6 +55,8 @@ export type KeyView = LimitView & {
   readonly per?: readonly string[];
   /** If the key is that of a run, the run's agent. */
   readonly runOf?: string;
+  /** Set if equally named limits of several policy files are shown together. */
+  readonly file?: string;
   /** Set if the key denies the next call. */
   readonly shortage?: LimitShortage;
 };
@@ -89,6 +92,17 @@ export function toAllLimits(source: LimitsSource): MostUsed {
 /** The keys that a view shows, most used first, and the number of the others. */
 export type KeySelection = { readonly entries: readonly LimitEntry[]; readonly omittedKeys: number };
 
+/** Whether a limit has at most one key for each agent or pod. Other limits can have any number. */
+export function isBroad(per: readonly string[] = []): boolean {
+  return per.every((part) => part === 'tenant' || part === 'agent' || part === 'pod');
+}
+
+/** The order in which keys get into a view. Many blocked users must not displace a key that blocks a whole agent. */
+export function rankOfKey(key: { per?: readonly string[]; shortage?: unknown; usedPercent: number }): number {
+  const tier = key.shortage === undefined ? 0 : 1 + Number(isBroad(key.per));
+  return tier * 2 ** 32 + Math.min(key.usedPercent, 2 ** 31);
+}
+
 /** Selects the most used of any number of keys, in bounded memory. */
 export class MostUsedKeys {
   readonly #entries: LimitEntry[] = [];
@@ -99,8 +113,8 @@ export class MostUsedKeys {
   }
 
   select(): KeySelection {
-    const used = ({ entry }: LimitEntry): number =>
-      Math.max(entry?.status.usedPercent ?? -1, entry?.shortage ? 100 : -1);
+    const used = ({ rule, entry }: LimitEntry): number =>
+      rankOfKey({ per: rule.per, shortage: entry?.shortage, usedPercent: entry?.status.usedPercent ?? -1 });
     this.#omittedKeys += this.#entries.sort((a, b) => used(b) - used(a)).splice(MAX_KEYS).length;
     return { entries: this.#entries, omittedKeys: this.#omittedKeys };
   }
@@ -114,15 +128,36 @@ export function isShown({ isFallback }: LimitRule): boolean {
 /** The most used keys of all rules. */
 export function selectMostUsed(source: LimitsSource): KeySelection {
   const keys = new MostUsedKeys();
-  for (const rule of source.rules.filter(isShown)) {
-    let hasKeys = false;
-    for (const entry of source.statusesByKey(rule)) {
-      keys.add({ rule, entry });
-      hasKeys = true;
-    }
-    if (!hasKeys) keys.add({ rule, entry: undefined });
-  }
+  for (const rule of source.rules.filter(isShown))
+    for (const entry of entriesOf(source, rule)) keys.add({ rule, entry });
   return keys.select();
+}
+
+function* entriesOf(source: LimitsSource, rule: LimitRule): Iterable<LimitEntry['entry']> {
+  const forbidden = new Map(forbiddenAgentsOf(rule).map((entry) => [entry.key[0], entry]));
+  let hasKeys = false;
+  for (const entry of source.statusesByKey(rule)) {
+    forbidden.delete(entry.key[0]);
+    hasKeys = true;
+    yield entry;
+  }
+  if (!hasKeys) yield undefined;
+  yield* forbidden.values();
+}
+
+/** An agent whose override is 0 is blocked even while it has no bucket. */
+function forbiddenAgentsOf({ per, shadow, overrides = [] }: LimitRule): KeyStatus[] {
+  return (per.join() === 'agent' && !shadow ? overrides : [])
+    .filter(({ key: { agent = '*' }, rule }) => rule.quota === 0 && !hasWildcard(agent))
+    .map(({ key: { agent = '' }, rule }) => ({
+      key: [agent],
+      trust: 'trusted',
+      verifiedUser: undefined,
+      isOverflow: false,
+      usedPerS: 0,
+      status: { rule, remaining: 0, usedPercent: 100, resetMs: 0 },
+      shortage: FORBIDS_ALL,
+    }));
 }
 
 export function toKeyView({ rule, entry }: LimitEntry): KeyView {

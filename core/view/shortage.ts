@@ -17,6 +17,8 @@ export type LimitShortage = {
   readonly untilMs: number | null;
   /** Set if a budget has enough left, but its pace has not released it yet. */
   readonly isPaced?: true;
+  /** Set if the next call requests approval of a top-up. */
+  readonly needsApproval?: true;
 };
 
 /** The shortage of a limit of 0. */
@@ -27,7 +29,6 @@ type Reading = {
   readonly rule: LimitRule;
   readonly row: BucketIndex;
   readonly left: number;
-  readonly usedPercent: number;
 };
 
 /** Returns undefined if the bucket allows the next call, at once or after a hold. Refill the bucket first. */
@@ -36,12 +37,11 @@ export function findShortage(
   reading: Reading,
   nowMs: number,
 ): LimitShortage | undefined {
-  const { rule, row, left, usedPercent } = reading;
+  const { rule, row, left } = reading;
   if (rule.shadow) return undefined;
   if (rule.quota === 0) return FORBIDS_ALL;
   const need = needOf(buckets, row, nowMs);
-  // One unusually large call must not mark a budget with ample room as short for the rest of its period.
-  const needed = need !== undefined && (need.isLatest || usedPercent >= 50) ? need.amount : 1;
+  const needed = need ?? 1;
   const amount = Math.min(needed, Math.max(rule.shape.capacity, buckets.capacityOf(row)));
   const available = left - new BudgetPace(buckets).notDue(rule, row, nowMs);
   if (available >= amount) return undefined;
@@ -53,6 +53,7 @@ export function findShortage(
     available: Math.max(0, available),
     untilMs: Number.isFinite(waitMs) ? 1_000 * Math.ceil((buckets.wallMs(nowMs) + waitMs - 1) / 1_000) : null,
     ...(left >= amount && { isPaced: true }),
+    ...(rule.needsApproval && { needsApproval: true }),
   };
 }
 
@@ -68,5 +69,7 @@ function toWaitMs(buckets: BucketTable, { rule, row, left }: Reading, amount: nu
   }
   if (rule.headStartPercent !== undefined)
     return new BudgetPace(buckets).waitMs(rule, row, { amount, returnable: elsewhere }, nowMs);
-  return buckets.budgetOf(row).waitMs({ ...buckets.rowOf(row), level: left }, amount, nowMs);
+  const budget = buckets.budgetOf(row);
+  const idleMs = (budget.idleEnd?.atMs ?? Number.POSITIVE_INFINITY) - buckets.wallMs(nowMs);
+  return Math.min(idleMs, budget.waitMs({ ...buckets.rowOf(row), level: left }, amount, nowMs));
 }

@@ -52,8 +52,12 @@ export async function allowMore(
   checkRight(acting.context.acts, namespaceOfPolicy(policy));
   if (period === null)
     throw new Problem('INVALID', 'Only budgets can be topped up. To change a rate, edit the policy.');
-  const { verifiedUser = '' } = limit.view;
-  const search = { limit: `${policy}/${name}`, key: { ...key, ...(verifiedUser && { user: verifiedUser }) } };
+  const { verifiedUser = '', project = '' } = limit.view;
+  const search = {
+    limit: `${policy}/${name}`,
+    project,
+    key: { ...key, ...(verifiedUser && { user: verifiedUser }) },
+  };
   const [bucket, other] = (await acting.source.findBudgets(search)).buckets.filter(
     (each) => keyIdOfBucket(each) === toKeyId(limit.view),
   );

@@ -80,7 +80,7 @@ export class CallHistory {
     const { call, denial, shadow, waited } = decided;
     const agent = this.#agentOf(call.agent);
     if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
-    if (!call.isFromModel) agent.callers.add(call, denial?.violations[0]?.members, wallMs);
+    if (!call.isFromModel) agent.callers.add(call, denial, wallMs);
     if (denial === undefined) {
       this.#allowed(decided, agent, wallMs);
       this.held(decided, wallMs, tightest);

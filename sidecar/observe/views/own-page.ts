@@ -1,7 +1,6 @@
 // Serves the web UI of a standalone sidecar. This file is loaded only if the web UI is served.
 
 import { withoutGeneratedUser } from '../../../core/approvals/approval.ts';
-import { parseRunName } from '../../../core/call/pod-name.ts';
 import { HOUR_MS } from '../../../core/common/time-units.ts';
 import type { HistoryReader } from '../../../core/history/usage-history.ts';
 import type { AgentActivity } from '../../../core/page/agent-activity.ts';
@@ -29,7 +28,7 @@ import { type GuardedStop, PageStops } from '../../steps/stops/page-stops.ts';
 import type { StopSources } from '../../steps/stops/stop-sources.ts';
 import type { PlanWatch } from '../../steps/subscriptions/plan-watch.ts';
 import { toPoliciesColumn } from '../records/call-history.ts';
-import { withOwnAgent, withOwnRun, withScopes } from './own-standing.ts';
+import { isRun, withOwnAgent, withOwnRun, withScopes } from './own-standing.ts';
 import { withSavedPlans } from './plans-view.ts';
 import type { PolicyEdits } from './policy-edits.ts';
 
@@ -88,10 +87,13 @@ function createAgentReader(page: OwnPageParts): () => Promise<AgentActivity[]> {
   const toMs = page.clock.wallMs() + HOUR_MS;
   const where = { policies: [toPoliciesColumn(policyPaths)] };
   const query = { fromMs: toMs - PAST_CALLERS_MS, toMs, by: CALLER_COLUMNS, where };
-  let earlier: AgentActivity[] | undefined = parseRunName(workload.pod) && [];
+  let earlier: AgentActivity[] | undefined = isRun(workload) ? [] : undefined;
   return async () => {
     earlier ??= toEndedAgents(await page.history.query(query), () => undefined);
-    return withScopes(withEnded(withOwnAgent(page.activity(), workload), earlier), page.governor);
+    return withScopes(
+      withEnded(withOwnAgent(page.activity(), workload, page.governor), earlier),
+      page.governor,
+    );
   };
 }
 

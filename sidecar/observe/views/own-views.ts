@@ -230,7 +230,7 @@ function toTop(sources: ViewSources, atMs: number): TopView {
     ...toPlansField(mergePlanRows(toPlanRows(sources.plans()), sources.clock.wallMs())),
     hasHistory,
     ...(hasHistory && {
-      activity: withOwnAgent(sources.activity(), workload).map((each) => ({
+      activity: withOwnAgent(sources.activity(), workload, governor).map((each) => ({
         ...each,
         decisions: each.decisions.slice(0, 1),
       })),

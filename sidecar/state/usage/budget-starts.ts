@@ -91,6 +91,13 @@ export function findUnstarted(
     .map((budget) => ({ ...budget, formerIds: formerIdsOf(budget) }));
 }
 
+/** Whether a budget's keys begin from the history of its period, because it is new or was started that way. */
+export function beginsFromHistory(usage: SqliteFile, rule: LimitRule): boolean {
+  const [started] = usage.run('SELECT definition FROM budget_start WHERE rule_id = ?', rule.id);
+  const hasPast = usage.run('SELECT 1 FROM past_use WHERE rule_id = ? LIMIT 1', rule.id).length > 0;
+  return hasPast || started?.definition !== definitionOf(rule);
+}
+
 /**
  * Makes every budget count as new, so that it catches up with the history. Call it in a transaction.
  * @throws Problem if the file cannot be used.

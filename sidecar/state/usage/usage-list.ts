@@ -4,6 +4,7 @@ import type { BudgetAction, BudgetRecord, BudgetResult } from '../../../core/bud
 import { type BudgetSearch, isForOverflow } from '../../../core/budgets/budget-search.ts';
 import { changeExtras } from '../../../core/budgets/change-extras.ts';
 import type { UsageRecord } from '../../../core/key/durable-usage.ts';
+import { MAX_KEYS } from '../../../core/view/limit-view.ts';
 import type { Access } from '../sqlite-connection.ts';
 import { SqliteFile } from '../sqlite-file.ts';
 import { USAGE_LAYOUT } from './usage-layout.ts';
@@ -35,6 +36,26 @@ export function listUsage(folder: string): UsageRecord[] {
   return withUsageFile(folder, 'read', (file) =>
     file.run('SELECT * FROM bucket_use').map((row) => toRecord(row, file)),
   );
+}
+
+/**
+ * Returns the ids of the budgets that have saved usage.
+ * @throws Problem if the file cannot be used.
+ */
+export function listBudgetIds(file: SqliteFile): string[] {
+  return file
+    .run('SELECT DISTINCT rule_id FROM bucket_use WHERE period_end_ms > 0')
+    .map((row) => String(row.rule_id));
+}
+
+/**
+ * Returns the most used records of each budget. That of an ended period counts with its debt.
+ * @throws Problem if the file cannot be used.
+ */
+export function listMostUsed(file: SqliteFile, wallMs: number): UsageRecord[] {
+  const query = `SELECT * FROM bucket_use WHERE rule_id = ?
+    ORDER BY 1.0 * used / max(1, most_allowed) - (period_end_ms <= ?) DESC LIMIT ${MAX_KEYS + 1}`;
+  return listBudgetIds(file).flatMap((id) => file.run(query, id, wallMs).map((row) => toRecord(row, file)));
 }
 
 /**

@@ -115,7 +115,12 @@ it('with --state, shows only that folder, even when flyball serve has locked its
   );
   expect(processes).toMatchObject([{ name: expect.stringMatching(/^flyball serve \(pid \d+\)$/) }]);
   const livePage = pageAt(Number(new URL(processes[0]?.pageUrl ?? '').port));
-  expect(await livePage.overview()).toMatchObject({ sidecars: { connected: 1 } });
+  // The service has seen no call, but knows from the saved usage whom it would deny.
+  expect(await livePage.overview()).toMatchObject({
+    sidecars: { connected: 1 },
+    agents: { count: 1 },
+    blocked: [{ agents: [{ name: 'writer' }], state: 'denied' }],
+  });
   expect((await page.send<LimitsReply>('limits')).limits).toMatchObject([{ key: { agent: 'writer' } }]);
 });
 

@@ -1,6 +1,7 @@
 // Generated states of real runs. Every screen must say about each agent what its next call then gets.
 // test/core/page/standing.test.ts tries many more states, without processes. SEEDS sets their number here.
 
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import * as fc from 'fast-check';
@@ -169,4 +170,58 @@ it('a budget with too little for the next call still blocks its agent after the 
   expect(await machine.type(`budget add day ${dollars} --agent writer`), out).toMatchObject({ code: 0 });
   expect((await machine.type('usage')).out).not.toContain('Blocked now');
   expect(await machine.send('writer', SMALL, 0, long)).toBe(200);
+});
+
+it('a budget that is added while nothing runs blocks at once, and that of a flag ends with its use', async () => {
+  const machine = await startMachine();
+  const blockedOf = async () => parseLines((await machine.type('usage')).out).flatMap(({ agents }) => agents);
+  await machine.send('writer', SMALL, 600_000);
+  await Promise.all(AGENTS.map(machine.exit));
+  const flagged = await machine.run('other', ['--budget', '0.10/day']);
+  await flagged.call({ model: SMALL, micros: 200_000 });
+  flagged.process.stdin?.end();
+  await flagged.finished;
+  expect(await blockedOf()).toMatchObject([{ name: 'other' }]);
+  const plain = await machine.run('other', []);
+  await plain.call({ model: SMALL, micros: 0 });
+  plain.process.stdin?.end();
+  await plain.finished;
+  const file = `${machine.env.HOME}/.config/flyball/policies/limits.yaml`;
+  writeFileSync(
+    file,
+    policyOf(['{name: week, per: [agent], unit: USD, budget: {limit: "0.50", period: Total}}']),
+  );
+  expect(await blockedOf()).toMatchObject([{ name: 'writer' }]);
+  expect(await machine.send('writer', SMALL)).toBe(429);
+});
+
+it('the page names, tops up and reverts the right one of two equally named budgets, and an approval covers a debt', async () => {
+  const machine = await startMachine();
+  const policy = policyOf([
+    '{name: own, unit: USD, onLimit: {action: Ask}, budget: {limit: "0.10", period: Total}}',
+  ]);
+  const [first, second] = await Promise.all(
+    ['first', 'second'].map((name) => {
+      const file = `${machine.env.HOME}/${name}.yaml`;
+      writeFileSync(file, policy);
+      return machine.run(name, ['--confirmation', 'none', '--policies', file], {
+        FLYBALL_ALWAYS_ON: 'false',
+      });
+    }),
+  );
+  const { page } = machine;
+  await second?.call({ model: SMALL, micros: 10_000 });
+  await first?.call({ model: SMALL, micros: 300_000 });
+  const { blocked } = await until(page.overview, ({ headline }) => headline.blocked === 1);
+  expect(blocked).toMatchObject([
+    { agents: [{ name: 'first' }], sentence: expect.stringContaining('first.yaml') },
+  ]);
+  const { undo } = await page.post('extras', { limit: blocked[0]?.limit?.id, amount: 1_000_000 });
+  expect(await page.post('undo', { undo })).toMatchObject({ message: 'Reverted $0.80 of the top-up.' });
+  await page.post('extras', { limit: blocked[0]?.limit?.id, amount: 10_000 });
+  await first?.call({ model: SMALL, micros: 300_000 });
+  const waiting = first?.call({ model: SMALL, micros: 0 });
+  const asking = await until(page.overview, ({ headline }) => headline.asking === 1);
+  await page.post(`answers/${asking.blocked[0]?.id}`, { allow: true });
+  expect(await waiting).toMatchObject({ status: 200 });
 });

@@ -10,10 +10,13 @@ import { flyball } from '../flyball.ts';
 
 const HOT = '{name: hot, unit: Requests, rates: [{limit: 1000, window: 1s}]}';
 
+const ONCE =
+  '{name: once, unit: Requests, per: [agent], match: {agents: [spender]}, budget: {limit: 1, period: Total}}';
+
 const world = new ControlWorld();
 let replicas: readonly WorldReplica[];
 beforeAll(async () => {
-  replicas = [await world.start(policyOf([HOT])), await world.start(policyOf([HOT]))];
+  replicas = [await world.start(policyOf([HOT, ONCE])), await world.start(policyOf([HOT, ONCE]))];
   await until(
     () => Promise.all(replicas.map((replica) => replica.view())),
     (views) =>
@@ -46,7 +49,10 @@ it("shows the limits from all replicas with each sidecar's share, while the side
     [first.name, true],
     [second.name, true],
   ]);
-  expect(view.limits).toMatchObject([{ policy: 'default/test', limit: 'hot', quota: 1_000 }]);
+  expect(view.limits).toMatchObject([
+    { policy: 'default/test', limit: 'hot', quota: 1_000 },
+    { limit: 'once' },
+  ]);
   expect(view.leases).toMatchObject([
     { sidecar: 'default/one', limit: 'hot', bound: { unit: 'Requests', windowSeconds: 1 }, key: {} },
   ]);
@@ -54,6 +60,16 @@ it("shows the limits from all replicas with each sidecar's share, while the side
     readonly limits: readonly { readonly burst: number; readonly remaining: number }[];
   };
   expect(limits.limits[0]?.remaining).toBeGreaterThan(500);
+});
+
+it('lists the blocked agents of all replicas', async () => {
+  const [first, second] = replicas as [WorldReplica, WorldReplica];
+  await callMany(await startControlled([first.address], { workload: { agent: 'spender', pod: 'two' } }), 1);
+  const { out } = await until(
+    () => flyball(['top', '--control', addressOf(second), '--json']),
+    (result) => JSON.parse(result.out).blocked.length > 0,
+  );
+  expect(JSON.parse(out).blocked).toMatchObject([{ agents: [{ name: 'spender' }], limit: { topUp: 1 } }]);
 });
 
 it('suggests checking the replica and its address when none responds', async () => {

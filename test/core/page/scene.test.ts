@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { Approval } from '../../../core/approvals/approval.ts';
 import type { AgentCaller, LimitedDecision } from '../../../core/page/agent-activity.ts';
 import { describeAmount } from '../../../core/page/amount-words.ts';
+import { listBlocked } from '../../../core/page/blocked.ts';
 import { daysAt } from '../../../core/page/days.ts';
 import { toOverview } from '../../../core/page/overview.ts';
 import type { PageLimit, PageState } from '../../../core/page/page-source.ts';
@@ -68,20 +69,23 @@ const DAY_LIMIT = 'The limit a/team/day ($25.00 for today, for each agent)';
 const UNTIL_MIDNIGHT = 'at 00:00, or immediately if you top up the budget by at least';
 
 it.each<[Partial<PageState>, string]>([
-  [{ limits: [shortOf('x', -0.61)] }, `${DAY_LIMIT} is used up. It continues ${UNTIL_MIDNIGHT} $1.61.`],
+  [
+    { limits: [shortOf('x', -0.61)] },
+    `${DAY_LIMIT} is used up. The agent continues ${UNTIL_MIDNIGHT} $1.61.`,
+  ],
   [
     denied([shortOf('x', 0.1)]),
-    `${DAY_LIMIT} is too low for the next call, with $0.10 left. It continues ${UNTIL_MIDNIGHT} $0.90.`,
+    `${DAY_LIMIT} is too low for the next call, with $0.10 left. The agent continues ${UNTIL_MIDNIGHT} $0.90.`,
   ],
   [
     { agents: [agentOf('x')], limits: [shortOf('x', 0.1)] },
-    `${DAY_LIMIT} is nearly used up. It denies only calls that need more than $0.10. They continue ${UNTIL_MIDNIGHT} $0.90.`,
+    `${DAY_LIMIT} has $0.10 left. It denies only calls that need more than $0.10. Those calls continue ${UNTIL_MIDNIGHT} $0.90.`,
   ],
   [
     denied([shortOf('', 0, { period: 'Total', key: { user: 'ann' }, ...until(null) })], {}, [
       { user: 'ann' },
     ]),
-    'The limit a/team/day ($25.00 in total, for each user) is used up. It continues if you top up the budget by at least $1.00.',
+    'The limit a/team/day ($25.00 in total, for each user) is used up. The agent continues if you top up the budget by at least $1.00.',
   ],
   [
     {
@@ -90,27 +94,27 @@ it.each<[Partial<PageState>, string]>([
         shortOf('', 0, { limit: 'week', key: {}, period: 'Week', ...until(MIDNIGHT + 6 * DAY) }),
       ],
     },
-    'The limit a/team/week ($25.00 for this week) is used up. Calls are also denied by a/team/day. It continues at 00:00 on 21 Dec, or immediately if you top up the budgets.',
+    'The limit a/team/week ($25.00 for this week) is used up. Calls are also denied by a/team/day. The agent continues at 00:00 on 21 Dec, or immediately if you top up a/team/week by at least $1.00 and a/team/day by at least $1.00.',
   ],
   [
     { limits: [shortOf('x', 0, { match: { models: ['o3*'] } })] },
-    `${DAY_LIMIT} is used up. It denies only calls to the model o3*. They continue ${UNTIL_MIDNIGHT} $1.00.`,
+    `${DAY_LIMIT} is used up. It denies only calls to the model o3*. Those calls continue ${UNTIL_MIDNIGHT} $1.00.`,
   ],
   [
     { limits: [{ ...TOKENS, ...until(NOW + 9 * MINUTE) }] },
-    'The limit a/team/day (2M tokens per hour, for each agent) is used up. It continues at 14:39.',
+    'The limit a/team/day (2M tokens per hour, for each agent) is used up. The agent continues at 14:39.',
   ],
   [
     { limits: [{ ...TOKENS, unit: 'ToolCalls', quota: 3, burst: 3, key: { agent: 'x', tool: 'search' } }] },
-    'The limit a/team/day (3 tool calls per hour, for each agent and tool) is used up. It denies only calls to the tool search. They continue at 00:00.',
+    'The limit a/team/day (3 tool calls per hour, for each agent and tool) is used up. It denies only calls to the tool search. Those calls continue at 00:00.',
   ],
   [
     { limits: [shortOf('x', 12, until(NOW + 20 * MINUTE, { isPaced: true }))] },
-    `${DAY_LIMIT} is being spent ahead of its pace. It continues at 14:50, or immediately if you top up the budget by at least $1.00.`,
+    `${DAY_LIMIT} is being spent ahead of its pace. The agent continues at 14:50, or immediately if you top up the budget by at least $1.00.`,
   ],
   [
     { limits: [shortOf('x', 0, { quota: '0', burst: '0', ...until(null) })] },
-    'The limit a/team/day is 0. It continues when the policy changes.',
+    'The limit a/team/day is 0. The agent continues when the policy changes.',
   ],
   [
     { approvals: [requestOf('x', { isWaiting: false })], limits: [shortOf('x', 0)] },
@@ -214,7 +218,7 @@ describe('no agent is shown as blocked', () => {
 it('groups agents by cause and end time, counts each once, and sorts approvals first and partial denials last', () => {
   const { blocked, headline } = look({
     limits: [
-      ...['d1', 'd2', 'd3', 'd4', 'q1', 's'].map((name) => shortOf(name, 0)),
+      ...['d1', 'd2', 'd3', 'd4', 'd5', 'd6', 'd7', 'q1', 's'].map((name) => shortOf(name, 0)),
       shortOf('debtor', -50, until(MIDNIGHT + 2 * DAY)),
       shortOf('p', 0, { limit: 'o3', match: { models: ['o3'] } }),
     ],
@@ -223,12 +227,17 @@ it('groups agents by cause and end time, counts each once, and sorts approvals f
   });
   expect(blocked).toMatchObject([
     { state: 'asks', count: 2, asks: { amount: 10 * USD } },
-    { state: 'denied', count: 5, mayAct: false, until: '2026-12-15T00:00:00.000Z' },
+    { state: 'denied', count: 8, mayAct: false, until: '2026-12-15T00:00:00.000Z' },
     { state: 'denied', count: 1, mayAct: true, until: '2026-12-17T00:00:00.000Z' },
     { state: 'stopped', count: 1, by: { person: 'Ben' }, until: null },
     { state: 'partly', count: 1, mayAct: true },
   ]);
-  expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 8, asking: 2 }]);
+  expect([blocked[1]?.agents.length, headline]).toEqual([3, { blocked: 11, asking: 2 }]);
+});
+
+it('gives each of a few agents its own line and top-up, also in a command', () => {
+  const state = stateOf({ limits: [shortOf('x', 0), shortOf('y', -1)] });
+  expect(listBlocked(state, CONTEXT).map(({ limit }) => limit?.topUp)).toEqual([2 * USD, USD]);
 });
 
 describe('an agent is shown with its own key', () => {

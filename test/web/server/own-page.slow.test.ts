@@ -192,7 +192,7 @@ it('a top-up ends a denial, and undoing it revokes the unspent amount', async ()
   expect([await call(), await call()]).toEqual(['ok', 'BUDGET_EXHAUSTED']);
   const { limit, sentence } = await line('denied');
   expect(sentence).toBe(
-    'The limit test/day (1 request for today, for each agent) is used up. It continues at 00:00, or immediately if you top up the budget by at least 1 request.',
+    'The limit test/day (1 request for today, for each agent) is used up. The agent continues at 00:00, or immediately if you top up the budget by at least 1 request.',
   );
   const given = await page.post('extras', { limit: limit?.id, amount: 3 });
   expect([(await page.overview()).blocked, await call()]).toEqual([[], 'ok']);

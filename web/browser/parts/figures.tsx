@@ -62,12 +62,13 @@ export function Fact({ name, children }: { readonly name: string; readonly child
 }
 
 /** Shows a limit's name. On a narrow screen, the line breaks after the policy name instead of within a word. */
-export function LimitName({ limit: { policy, name } }: { readonly limit: LimitRow }) {
+export function LimitName({ limit: { policy, name, file } }: { readonly limit: LimitRow }) {
   return (
     <>
       {limitLabel(policy, '')}
       <wbr />
       {name}
+      {file && <bdi> in {file}</bdi>}
     </>
   );
 }

@@ -67,9 +67,9 @@ export function endWords(limit: LimitRow, nowMs: number): string {
   return limit.usedUpAt === null ? '' : `runs out around ${clockTime(limit.usedUpAt, nowMs)}`;
 }
 
-/** A fifth of a budget, or the smallest top-up that helps if that is more. */
-export function suggestTopUp({ quota, topUp }: LimitRow): number {
-  return Math.max(Math.ceil(Number((quota / 5).toPrecision(2))), topUp ?? 0);
+/** A fifth of a budget on top of its debt, or the smallest top-up that helps if that is more. */
+export function suggestTopUp({ quota, topUp, left }: LimitRow): number {
+  return Math.max(Math.ceil(Number((quota / 5).toPrecision(2))) - Math.min(0, left), topUp ?? 0);
 }
 
 /** Formats a blocked state, such as `Asks for $5.00`, `Denied` or `Stopped by Flyball`. */
