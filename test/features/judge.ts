@@ -264,10 +264,10 @@ function budgetWaitMs(call: Call, all: Rules[]): number {
 
 /** How much longer a call may wait after the control plane was lost. `rules` is the JSON of its policies. */
 function lostOwnerMs({ call }: Trip, rules: string): number {
-  // docs/explanation/guarantees.md: a reply of an owner is awaited for 2 s, also at the end of a hold.
+  // docs/reference/control-plane.md#timing-of-an-outage: a reply of an owner is awaited for 2 s, also at the end of a hold.
   // docs/explanation/limits.md#hold-times: and again for a cheaper model.
   const replies = isModelCall(call) && rules.includes('cheaperModels') ? 2 : 1;
-  // docs/explanation/guarantees.md#the-first-seconds: under a budget, a call may wait for the allowance.
+  // docs/reference/control-plane.md#timing-of-an-outage: under a budget, a call may wait for the allowance.
   return Math.max(replies * 2_000, rules.includes('"budget"') ? 10_000 : 0);
 }
 

@@ -352,7 +352,7 @@ export class ShardShares {
   #replaceLimits(rules: readonly LimitRule[]): void {
     // Only the first set of rules that this owner applies can have missing sidecars. Rules added later are treated as
     // new, because otherwise one missing sidecar would block every new limit. This is wrong for a rule that was removed
-    // before the takeover and then re-added. See the exception in docs/explanation/guarantees.md.
+    // before the takeover and then re-added. See design/lease-design.md#rare-exceptions.
     const hasMissing = this.#limits === undefined && this.#owner.takeover.hasMissing;
     for (const [id, limitShares] of this.#limits ?? []) this.#retired.set(id, limitShares);
     const limits = new Map<string, LimitShares>();

@@ -159,8 +159,8 @@ export class Takeover {
   /**
    * The fraction of a limit, from 0 to 1, that missing sidecars are assumed to have. At first it is the entire limit.
    * Later it is the proportion of all sidecars that are missing, where `reported` is the number that have reported.
-   * That proportion is a guess, so it applies only until some sidecar reports an allowance. See the
-   * exceptions in docs/explanation/guarantees.md.
+   * That proportion is a guess, so it applies only until some sidecar reports an allowance. See
+   * design/lease-design.md#rare-exceptions.
    */
   missingFraction({ failureMode }: Pick<LimitRule, 'failureMode'>, reported: number, nowMs: number): number {
     const { size } = this.#missing;

@@ -76,7 +76,7 @@ export const LONGEST_OUTAGE_MS = 86_400_000;
 
 /**
  * A dead sidecar's allowance is charged to every bucket of its limit. If more than this many buckets are tracked, the
- * charge to the remaining ones is not saved immediately. docs/explanation/guarantees.md lists that exception.
+ * charge to the remaining ones is not saved immediately. See design/lease-design.md#rare-exceptions.
  */
 export const MAX_CHARGED_BUCKETS = 4_096;
 

@@ -81,7 +81,7 @@ export function runFaultyWorld(
     'owner stopped, or back': () => changeOwner(() => world.stopOwner()),
     restarted: (at) => withoutRestarts || world.restart(at),
     replaced: (at) => {
-      // Unreported usage of a slow rate is lost with the sidecar: docs/explanation/guarantees.md.
+      // Unreported usage of a slow rate is lost with the sidecar: design/lease-design.md#rare-exceptions.
       if (limit === FAULTY_LIMITS['a rate whose use is saved'] && (!hasOwner || world.deaf.has(at))) return;
       world.kill(at);
       world.bury(at);
