@@ -159,7 +159,7 @@ export const SIDECAR_SETTINGS = {
     parser: string('FILE|URL'),
     doc:
       'Public keys that verify user tokens (JWT), as a JSON Web Key Set or in PEM. PEM may contain keys ' +
-      'or one certificate. A file is read at startup. An https URL is fetched every five minutes, and ' +
+      'or one certificate. A file is reloaded when it changes. An https URL is fetched every five minutes, and ' +
       'requires --user-audience.',
   },
   userTokenHeader: {

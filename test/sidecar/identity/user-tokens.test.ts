@@ -1,5 +1,5 @@
 import { createHmac, generateKeyPairSync, randomUUID } from 'node:crypto';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, type Mock, onTestFinished, vi } from 'vitest';
 import { openUserTokens } from '../../../sidecar/identity/open-user-tokens.ts';
 import { hasSplitName, requiredClaims } from '../../../sidecar/identity/required-claims.ts';
 import {
@@ -402,6 +402,34 @@ describe('a user keys file', () => {
       code: 'INVALID',
       message: expect.stringContaining(reason),
     });
+  });
+
+  it('is reloaded when its file changes, and stays in use while the file is invalid', async () => {
+    const [clock, closed] = [new VirtualClock(), new AbortController()];
+    clock.setWall(START_MS);
+    onTestFinished(() => closed.abort());
+    const log = { info: vi.fn(), warn: vi.fn() };
+    folder.write('rotated.keys', JSON.stringify(SET));
+    const tokens = await openUserTokens(
+      { ...defaultSettings(), userKeys: folder.pathOf('rotated.keys') },
+      { egress: DIRECT, clock, log, signal: closed.signal },
+    );
+    const signed = [await issuer.sign(), await other.sign()];
+    const checkAll = () => Promise.all(signed.map(async (token) => (await tokens.check(token)).kind));
+    const rewrite = (text: string, logged: Mock) => {
+      folder.write('rotated.keys', text);
+      return vi.waitFor(() => {
+        clock.advance(1_000);
+        expect(logged).toHaveBeenCalledOnce();
+      });
+    };
+    expect(await checkAll()).toEqual(['verified', 'verified']);
+
+    await rewrite(JSON.stringify({ keys: [other.jwk] }), log.info);
+    expect(await checkAll()).toEqual(['refused', 'verified']);
+
+    await rewrite('{', log.warn);
+    expect(await checkAll()).toEqual(['refused', 'verified']);
   });
 
   it('causes a startup error if it is missing', async () => {

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { Log } from '../../../../lib/runtime/log.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import { writeHostPort } from '../../../../lib/runtime/setting-parsers.ts';
+import { type WatchOptions, watchFiles } from '../../../../lib/runtime/watched-files.ts';
 import { ProviderTokens } from '../../../identity/provider-tokens.ts';
-import { type WatchOptions, watchFiles } from '../watched-files.ts';
 
 export type ServiceAccountSource = {
   /** The folder with the token and the CA of this pod's own service account. */

@@ -1,6 +1,7 @@
 // Verifies a caller's token with the keys of its issuer: Flyball, the cluster, or an identity provider.
 
 import { AGENT_CLAIM, OWN_ISSUER } from '../../../../core/gateway/own-token.ts';
+import { type Watched, type WatchOptions, watchFiles } from '../../../../lib/runtime/watched-files.ts';
 import { findClaim } from '../../../identity/claims.ts';
 import { ownKeysUrl, parseUserKeys } from '../../../identity/user-keys.ts';
 import {
@@ -12,7 +13,6 @@ import {
 import type { SidecarSettings } from '../../../settings/settings.ts';
 import { TOKEN_HEADER } from '../hop.ts';
 import { type GatewaySettings, SERVICE_ACCOUNT_AUDIENCE } from '../settings.ts';
-import { type Watched, type WatchOptions, watchFiles } from '../watched-files.ts';
 import { peekClaims } from './caller-token.ts';
 import { openServiceAccountTokens } from './service-account-tokens.ts';
 

@@ -5,8 +5,8 @@ import { parseJsonText } from '../../../../core/common/json-text.ts';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import { collect, sendRequest } from '../../../../lib/runtime/outbound/client.ts';
 import { proxyFromEnv } from '../../../../lib/runtime/outbound/egress.ts';
+import type { Watched, WatchOptions } from '../../../../lib/runtime/watched-files.ts';
 import { JWT } from '../hop.ts';
-import type { Watched, WatchOptions } from '../watched-files.ts';
 
 const MAX_LIFETIME_MS = 300_000;
 const REQUEST_MS = 10_000;

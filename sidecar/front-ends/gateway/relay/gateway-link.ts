@@ -7,13 +7,13 @@ import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { oddCharacterHint } from '../../../../lib/runtime/odd-character.ts';
 import { toPrintable } from '../../../../lib/runtime/printable.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
+import { type WatchOptions, watchFiles } from '../../../../lib/runtime/watched-files.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import type { Dispatcher } from '../../../transport/http1/dispatcher.ts';
 import { type Fields, fieldValue } from '../../../transport/http1/fields.ts';
 import { connectToGateway, fetchReply, JWT, TOKEN_HEADER } from '../hop.ts';
 import { toPems } from '../pem-files.ts';
 import type { GatewayClientSettings } from '../settings.ts';
-import { type WatchOptions, watchFiles } from '../watched-files.ts';
 import { keepRenewed } from './actions-token.ts';
 
 const PROBE_MS = 10_000;

@@ -1,8 +1,8 @@
 // A value loaded from files and reloaded when they change, so that credentials rotate without a restart.
 
-import type { Clock } from '../../../lib/runtime/clock.ts';
-import { Problem, toProblem } from '../../../lib/runtime/problem.ts';
-import { readTextFile } from '../../../lib/runtime/text-file.ts';
+import type { Clock } from './clock.ts';
+import { Problem, toProblem } from './problem.ts';
+import { readTextFile } from './text-file.ts';
 
 const POLL_MS = 500;
 
@@ -16,6 +16,8 @@ export type WatchOptions = {
   readonly isOptional?: boolean;
   /** Receives a human-readable line for each change. */
   say(sentence: string): void;
+  /** Receives the cause of a failed reload. By default, `say` receives it as a warning. */
+  warn?(problem: string): void;
 };
 
 /**
@@ -26,7 +28,13 @@ export type WatchOptions = {
 export async function watchFiles<Value>(
   files: readonly (string | undefined)[],
   make: (texts: readonly (string | undefined)[]) => Value,
-  { clock, signal, say, isOptional = false }: WatchOptions,
+  {
+    clock,
+    signal,
+    say,
+    warn = (problem) => say(`warning: ${problem}; continuing with the last valid contents`),
+    isOptional = false,
+  }: WatchOptions,
 ): Promise<Watched<Value>> {
   const readAll = () =>
     Promise.all(files.map((file) => (file === undefined ? undefined : read(file, isOptional))));
@@ -45,7 +53,7 @@ export async function watchFiles<Value>(
       failure = undefined;
     } catch (error) {
       const { message } = toProblem(error);
-      if (message !== failure) say(`warning: ${message}; continuing with the last valid contents`);
+      if (message !== failure) warn(message);
       failure = message;
     }
     later();
