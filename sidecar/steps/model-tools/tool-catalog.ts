@@ -34,7 +34,7 @@ export class ToolCatalog {
     const name = toPlainName(type);
     if (isNew(this.#unknownTypes, name))
       this.#log.warn(
-        'unknown type of tool or tool call, which tool rules may not cover: see docs/reference/policy.md#tool-types',
+        'unknown type of tool or tool call, which tool rules can match only by its name or type: see docs/reference/policy.md#tool-types',
         { name, upstream },
       );
   }
