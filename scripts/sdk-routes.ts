@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 
 /** Routes are `METHOD /path`, below the provider's base URL. `ID` and `MODEL` are placeholders. */
 export type ProviderRoutes = {
-  /** Where the routes come from, in Markdown. */
-  readonly source?: string;
+  /** A sentence for the manual, in Markdown. */
+  readonly note?: string;
   readonly routes: () => readonly string[];
   /** The paths of its WebSockets. */
   readonly sockets?: () => readonly string[];
@@ -141,13 +141,13 @@ const OF_OPENAI = '/chat/completions /completions /embeddings /responses';
 
 /** The routes of each provider, keyed by its name in `PROVIDERS`. */
 export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
-  openai: { source: 'the package `openai`', routes: openai, sockets: openaiSockets },
+  openai: { routes: openai, sockets: openaiSockets },
   anthropic: {
-    source: "the package `@anthropic-ai/sdk` and Anthropic's OpenAI-compatible API",
+    // From the package `@anthropic-ai/sdk` and Anthropic's OpenAI-compatible API.
     routes: () => [...stainless('@anthropic-ai/sdk/resources'), 'POST /v1/chat/completions'],
   },
   gemini: {
-    source: "the package `@google/genai`, the Imagen and Veo APIs, and Gemini's OpenAI-compatible API",
+    // From the package `@google/genai`, the Imagen and Veo APIs, and Gemini's OpenAI-compatible API.
     routes: () => [
       ...gemini(),
       ...posts(
@@ -161,7 +161,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   vertex: {
-    source: "the package `@google/genai`, plus Vertex AI's embeddings and OpenAI-compatible APIs",
+    // From the package `@google/genai`, plus Vertex AI's embeddings and OpenAI-compatible APIs.
     routes: () => [
       ...vertex(),
       ...posts(
@@ -172,15 +172,14 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     ],
     sockets: () => ['/ws/google.cloud.aiplatform.v1.LlmBidiService/BidiGenerateContent'],
   },
-  'vertex-anthropic': { source: 'the package `@anthropic-ai/vertex-sdk`', routes: vertexAnthropic },
+  'vertex-anthropic': { routes: vertexAnthropic },
   azure: {
-    source:
-      "the package `openai`. Azure also serves [OpenAI's routes](#openai), prefixed with `/openai` or `/openai/v1`",
+    note: "Azure also serves [OpenAI's routes](#openai), prefixed with `/openai` or `/openai/v1`.",
     routes: () => [...azure(), 'POST /openai/v1/responses', 'POST /anthropic/v1/messages'],
     sockets: () => ['/openai/v1/responses', '/openai/v1/realtime'],
   },
   bedrock: {
-    source: "`@aws-sdk/client-bedrock-runtime`, plus Bedrock's OpenAI- and Anthropic-compatible APIs",
+    // From `@aws-sdk/client-bedrock-runtime`, plus Bedrock's OpenAI- and Anthropic-compatible APIs.
     routes: () => [
       ...bedrock(),
       'POST /model/stability.MODEL/invoke',
@@ -192,20 +191,21 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
   },
   'bedrock-anthropic': { routes: () => ['POST /v1/messages'] },
   'aws-anthropic': {
-    source: "Anthropic's API. The provider also has [Anthropic's other routes](#anthropic)",
+    note: "The provider also has [Anthropic's other routes](#anthropic).",
     routes: () => ['POST /v1/messages'],
   },
   'azure-anthropic': { routes: () => ['POST /v1/messages'] },
   groq: {
-    source: "the package `groq-sdk` and Groq's Responses API",
+    // From the package `groq-sdk` and Groq's Responses API.
     routes: () => [...stainless('groq-sdk/resources'), 'POST /openai/v1/responses'],
   },
   ollama: {
-    source: "the package `ollama`, plus Ollama's OpenAI- and Anthropic-compatible APIs",
+    // From the package `ollama`, plus Ollama's OpenAI- and Anthropic-compatible APIs.
     routes: () => [...ollama(), ...posts('/v1', `${OF_OPENAI} /messages`)],
   },
   mistral: {
-    source: 'the package `@mistralai/mistralai` 2.7.0. Only routes that run a model are listed',
+    // From the package `@mistralai/mistralai` 2.7.0.
+    note: 'Only routes that run a model are listed.',
     routes: () =>
       posts(
         '/v1',
@@ -216,7 +216,8 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   openrouter: {
-    source: 'the package `@openrouter/sdk` 1.3.19. Only routes that run a model are listed',
+    // From the package `@openrouter/sdk` 1.3.19.
+    note: 'Only routes that run a model are listed.',
     routes: () =>
       posts(
         '/v1',
@@ -225,7 +226,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       ),
   },
   xai: {
-    source: "xAI's HTTP API, not on xAI's SDK, which uses gRPC",
+    // From xAI's HTTP API, not on xAI's SDK, which uses gRPC.
     routes: () =>
       posts(
         '/v1',
@@ -238,7 +239,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
       posts('/v1', `${OF_OPENAI} /messages /audio/transcriptions /audio/translations /rerank /score`),
   },
   chatgpt: {
-    source: 'the API that Codex calls when you sign in with ChatGPT',
+    note: 'Codex calls these routes when you sign in with ChatGPT.',
     routes: () =>
       posts(
         '',
@@ -247,7 +248,7 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     sockets: () => ['/responses'],
   },
   llamacpp: {
-    source: "llama.cpp's `llama-server`",
+    // From llama.cpp's `llama-server`.
     routes: () => [
       ...posts(
         '/v1',

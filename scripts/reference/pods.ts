@@ -18,10 +18,9 @@ export const POD_SECTIONS: Sections = {
   forms: renderForms(KEYS.map(({ key, parser }) => ({ name: key, parser }))),
   settings: table(
     ['setting', 'in a cluster'],
-    Object.entries(SETTINGS_IN_CLUSTER).map(([name, way]) => [
-      code(nameOf(SETTINGS[name] ?? {})),
-      describeWay(way),
-    ]),
+    [...Map.groupBy(Object.entries(SETTINGS_IN_CLUSTER), ([, way]) => describeWay(way))].map(
+      ([way, settings]) => [settings.map(([name]) => code(nameOf(SETTINGS[name] ?? {}))).join(', '), way],
+    ),
   ),
 };
 

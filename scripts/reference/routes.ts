@@ -9,10 +9,6 @@ import { UNMETERED_ROUTES, unmeteredRouteAt } from '../../sidecar/protocol/unmet
 import { SDK_ROUTES } from '../sdk-routes.ts';
 import { code, type Sections, table, unique } from './markdown.ts';
 
-const OWN_SERVER = new URL('http://localhost');
-const FREE_NOTE =
-  '; a dollar limit [allows it](../guides/local-models.md#set-a-budget-in-dollars) while the server is free';
-
 const SOCKETS: Readonly<Record<Exclude<SocketKind, 'unread'>, string>> = {
   responses: 'tokens of each `response.create`',
   realtime: 'the text, audio and image tokens of each response',
@@ -54,7 +50,7 @@ function renderProvider(provider: Provider): string[] {
     .map(([route = '', what = '']) => [code(route), what]);
   return [
     `## ${provider.name}`,
-    ...(known.source === undefined ? [] : [`This list of routes is based on ${known.source}.`]),
+    ...(known.note === undefined ? [] : [known.note]),
     table(['route', 'under a limit on tokens or dollars'], lines),
   ];
 }
@@ -73,9 +69,7 @@ function treatmentOf(provider: Provider, written: string): string | undefined {
     case 'invalid':
       return `never forwarded. ${route.problem}`;
     case 'unparsed':
-      return route.paid
-        ? denialAt(path) + (provider.sellerAt?.(OWN_SERVER).billing === 'time' ? FREE_NOTE : '')
-        : undefined;
+      return route.paid ? denialAt(path) : undefined;
     default:
       return undefined;
   }
