@@ -1,7 +1,7 @@
 // `make sim`: how well sidecars share rates and budgets (docs/explanation/guarantees.md). Exits with 1 if a limit was
 // exceeded by more than the guarantees allow, or an overload broke a promise.
 // `node test/core/lease/main.ts TABLE` prints one table, and `list` their names; SEEDS=10 runs more of each.
-// With REWRITE=1, the table `overload` also redraws the plot of the backpressure guide.
+// With REWRITE=1, the table `overload` also redraws the plot of design/lease-design.md.
 
 import { writeFileSync } from 'node:fs';
 import { tableLines } from '../../../cli/terminal/table.ts';

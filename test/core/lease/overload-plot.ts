@@ -1,4 +1,4 @@
-// Draws the plot of docs/guides/backpressure.md: the calls that pass against the owner's capacity.
+// Draws the plot of design/lease-design.md: the calls that pass against the owner's capacity.
 
 /** `points` are pairs of the owner's capacity and the throughput, both as fractions. */
 export type Curve = { readonly label: string; readonly points: readonly (readonly [number, number])[] };
