@@ -3,7 +3,6 @@
 // The restore acquires every claim without an etcd lease, and releases the claims last. So no replica serves a
 // half-finished restore.
 
-import { randomUUID } from 'node:crypto';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -14,7 +13,7 @@ import { BOOKS, EtcdApprovalStore, toRestoredBook } from '../approvals/etcd-appr
 import { toBackupRecord } from '../backup-status.ts';
 import { readCapPolicies } from '../gateway/shared-keys.ts';
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
-import { SALT_KEY } from '../kube/page/passes.ts';
+import { toNewSalt } from '../kube/page/passes.ts';
 import {
   CLAIMS,
   CLUSTER_PREFIX,
@@ -114,7 +113,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   await write([
     ...toNewest(entry, registry.head.policies),
     // Web UI links that were revoked after the backup must stay revoked.
-    { kind: 'put', key: SALT_KEY, value: randomUUID() },
+    toNewSalt(),
     toRecoveryStart(clock.wallMs()),
     // A backup is recorded only after it has been taken, so it lacks its own record.
     toBackupRecord('saved', from.takenMs),

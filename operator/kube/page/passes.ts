@@ -8,7 +8,7 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomUUID } f
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
-import { KEY_PREFIX, type Store } from '../../store/store.ts';
+import { KEY_PREFIX, type Store, type StoreChange } from '../../store/store.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 import type { ClusterUser } from './cluster-user.ts';
 import type { RightsScope } from './user-rights.ts';
@@ -32,7 +32,7 @@ export const PASS_PREFIX = 'fb1_';
 /** Browsers limit cookies to 4,096 bytes, including the name. */
 const MAX_LENGTH = 4_000;
 
-export const SALT_KEY = `${KEY_PREFIX}v1/page/salt`;
+const SALT_KEY = `${KEY_PREFIX}v1/page/salt`;
 const SALT_REMEMBERED_MS = 2_000;
 
 const CIPHER = 'aes-256-gcm';
@@ -91,15 +91,28 @@ export class Passes {
 
   /** Revokes every existing pass: immediately on this replica, and within two seconds on the others. */
   async revokeAll(): Promise<void> {
-    await this.#options.store.write([], [{ kind: 'put', key: SALT_KEY, value: randomUUID() }]).catch(fail);
+    await this.#options.store.write([], [toNewSalt()]).catch(fail);
     this.#keys.clear();
   }
 
   async #readKeys(): Promise<readonly Buffer[]> {
-    const { entries } = await this.#options.store.read(SALT_KEY).catch(fail);
-    const salt = entries[0]?.value ?? '';
+    const salt = await this.#readSalt().catch(fail);
     return this.#options.secrets().map((each) => Buffer.from(hkdfSync('sha256', each, salt, 'page', 32)));
   }
+
+  /** A missing salt is created at random, because a fixed default would undo revocations when the store loses its data. */
+  async #readSalt(): Promise<string> {
+    const { store } = this.#options;
+    const [entry] = (await store.read(SALT_KEY)).entries;
+    if (entry !== undefined) return entry.value;
+    await store.write([{ kind: 'absent', key: SALT_KEY }], [toNewSalt()]);
+    return this.#readSalt();
+  }
+}
+
+/** Returns the change that revokes every existing pass. */
+export function toNewSalt(): StoreChange {
+  return { kind: 'put', key: SALT_KEY, value: randomUUID() };
 }
 
 function fail(error: unknown): never {

@@ -324,6 +324,29 @@ describe('a link', () => {
     expect(await see(await makeLink(), other)).toMatchObject({ reads: ANN.reads });
   });
 
+  it('stays revoked after etcd loses its data', async () => {
+    const link = await makeLink();
+    await page.routes?.actions?.[REVOKE_PATH]?.(new URLSearchParams());
+    store = createMemoryStore(clock);
+    page = startReplica();
+    expect(await see(link)).toMatchObject({ status: 401 });
+    expect(await see(await makeLink())).toMatchObject({ reads: ANN.reads });
+    expect(await see(link)).toMatchObject({ status: 401 });
+  });
+
+  it('works on every replica at once, even if they all start with an empty etcd', async () => {
+    const [second, third] = [startReplica(), startReplica()];
+    const [, link, cookie] = await Promise.all([
+      see('fb1_stale', second),
+      makeLink(),
+      third.access.signIn?.(requestWith({}), 'token-of-ann'),
+    ]);
+    for (const replica of [page, second, third]) {
+      expect(await see(link, replica)).toMatchObject({ reads: ANN.reads });
+      expect(await replica.access.viewer(requestWith({ cookie: String(cookie) }))).toEqual(ANN);
+    }
+  });
+
   it('grants no access while revocations cannot be read', async () => {
     const link = await makeLink();
     await store.close();
