@@ -39,6 +39,8 @@ const MARK_TABLE = `
 /** The suffixes of a database's files: itself, its write-ahead log, and the log's index. */
 export const SQLITE_SUFFIXES = ['', '-wal', '-shm'] as const;
 
+const syncData = promisify(fdatasync);
+
 /** Any method may throw an error of SQLite or of the file system. */
 export class SqliteConnection {
   readonly database: DatabaseSync;
@@ -126,7 +128,7 @@ export class SqliteConnection {
   async sync(): Promise<void> {
     if (this.#log === undefined) return;
     const writes = this.#writes;
-    const syncing = promisify(fdatasync)(this.#log);
+    const syncing = syncData(this.#log);
     this.#syncing = syncing.catch(() => undefined);
     await syncing;
     this.#mark(writes);
