@@ -2,7 +2,8 @@
 //
 // Each stream has 50 events and a usage event. CPU per stream is measured with 32 concurrent unpaced streams. The
 // latency added to each event, from the upstream's write to the client, is measured against a direct connection, with 8
-// concurrent streams paced at 5 ms.
+// concurrent streams paced at 5 ms. Each proxy is timed for a minute over all starts, so that one block of its event loop
+// does not decide a percentile.
 // Run: make bench ONLY=streams
 
 import { FreshStarts } from './fresh-starts.ts';
@@ -17,7 +18,8 @@ const ROUNDS = 5;
 const WARM_UP_SECONDS = 7;
 const UNPACED_STREAMS = 32;
 const PACED_STREAMS = 8;
-const PACED_REPEATS = 4;
+/** A stream lasts a quarter of a second, so each of the three starts times 20 s of events. */
+const PACED_REPEATS = 80;
 const BODY = chatRequest(1_024, true);
 
 /** Returns the latency of each event in one stream, in microseconds. */
