@@ -19,6 +19,7 @@ import { FORWARD, GATEWAY } from './turn/replicas.ts';
 import type { TurnProxy } from './turn/turn-proxy.ts';
 import { OUTPUT_TOKENS, type TurnApi } from './turn/workload.ts';
 
+const LIMITS_ALONE: keyof typeof SIDECARS = 'flyball';
 const ALL_RULES: keyof typeof SIDECARS = 'flyball+rules';
 const STARTER: keyof typeof SIDECARS = 'flyball+starter';
 const MIB = 1_024 * 1_024;
@@ -209,7 +210,7 @@ const skipped: readonly string[] = process.env.SKIP?.match(/\S+/g) ?? [];
 const skippable = [
   'undici',
   ...GATEWAY_NAMES,
-  'flyball',
+  LIMITS_ALONE,
   STARTER,
   GATEWAY,
   ...TURN_APIS.map(({ name }) => name),
@@ -261,6 +262,11 @@ for (const api of apis) {
     starts.printRatio(
       `turn_${api.name}_cpu_vs_${base.replaceAll('-', '_')}`,
       ({ ms }) => ms(api, ALL_RULES) / ms(api, base),
+    );
+  if (isWanted(LIMITS_ALONE))
+    starts.printRatio(
+      `turn_${api.name}_rules_cpu_vs_limits`,
+      ({ ms }) => ms(api, ALL_RULES) / ms(api, LIMITS_ALONE),
     );
   if (isWanted(STARTER))
     starts.printRatio(
