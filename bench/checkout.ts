@@ -9,11 +9,18 @@ import { fileURLToPath } from 'node:url';
 /** The folder of this checkout. */
 export const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
+const folders: string[] = [];
+
+function removeFolders(): void {
+  // Retry, because a process that was just killed may still write to its folder.
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+}
+
 /** Creates a folder that is removed when this process exits. */
 export function temporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
-  // Retry, because a process that was just killed may still write to the folder.
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
+  // Register late, so that the listeners which kill processes run first.
+  if (folders.push(folder) === 1) process.once('exit', removeFolders);
   return folder;
 }
 

@@ -43,11 +43,16 @@ export class FreshStarts<Start> {
     console.log();
   }
 
-  /** Prints the median as a ratio, then `range <name> <lowest> to <highest>`. */
+  /** Returns the median of a figure over the starts. */
+  median(read: (start: Start) => number): number {
+    return median(this.#starts.map(read));
+  }
+
+  /** Prints the median as a ratio. After several starts, also prints `range <name> <lowest> to <highest>`. */
   printRatio(name: string, read: (start: Start) => number): void {
     const values = this.#starts.map(read);
     printRatio(name, median(values));
-    console.log(`range ${name} ${toRange(values, 2)}`);
+    if (values.length > 1) console.log(`range ${name} ${toRange(values, 2)}`);
   }
 }
 

@@ -4,7 +4,6 @@
 // start of Node with an empty script, measured in the same round.
 // Run: make bench ONLY=run-start. BASE=COMMIT measures that commit in the same rounds.
 
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkOut, ROOT, temporaryFolder } from './checkout.ts';
@@ -13,6 +12,7 @@ import { compiled } from './peers/peer.ts';
 import { LOAD_CORE, startPinned } from './pinned-process.ts';
 import { chatRequest } from './prompt.ts';
 import { alternate } from './slices.ts';
+import { type TimedCommand, timeCommand } from './timed-command.ts';
 
 const POLICY = `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -44,21 +44,14 @@ function runsOf(checkout: string, suffix: string): Subject[] {
   );
 }
 
-function measureCpuMs({ words, home }: Subject, origin: string): number {
+function measure({ words, home }: Subject, origin: string): Promise<TimedCommand> {
   const env = {
     PATH: process.env.PATH,
     HOME: home,
     OPENAI_BASE_URL: `${origin}/v1`,
     BODY: String(chatRequest(1_024, false)),
   };
-  const script = 'TIMEFORMAT="%U %S"; { time "$@" 2>&3; } 3>&2 2>&1';
-  const printed = execFileSync('bash', ['-c', script, 'bash', ...words], {
-    cwd: home,
-    env,
-    encoding: 'utf8',
-    stdio: 'pipe',
-  });
-  return printed.split(' ').reduce((sum, seconds) => sum + 1_000 * Number(seconds), 0);
+  return timeCommand(words, env);
 }
 
 const { BASE } = process.env;
@@ -71,7 +64,7 @@ const subjects = [
 const upstream = await startPinned(LOAD_CORE, [process.execPath, compiled('upstream.js')]);
 try {
   const runEach = () =>
-    alternate(subjects, 1, (each) => Promise.resolve({ cpuMs: measureCpuMs(each, upstream.firstLine) }));
+    alternate(subjects, 1, async (each) => ({ cpuMs: (await measure(each, upstream.firstLine)).cpuMs }));
   // The first round creates the state in each home.
   await runEach();
   const starts = await FreshStarts.measure(15, runEach);

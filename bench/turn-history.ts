@@ -4,9 +4,9 @@
 // is compared with the same turn under one rule on actions. A first turn has a history that the sidecar has never seen.
 // Run: make bench ONLY=turn-history
 
-import { findFreePort } from '../examples/processes/free-port.ts';
 import { printCheck, printRatio, printTable } from './report.ts';
 import { alternate } from './slices.ts';
+import { createBlockMonitor } from './turn/blocks.ts';
 import { Conversation } from './turn/conversation.ts';
 import { HISTORY_LOADS } from './turn/history-loads.ts';
 import { SIDECARS, withProxies } from './turn/proxies.ts';
@@ -25,14 +25,10 @@ const LATER_TURNS = 8;
 const MAX_RATIO = 1.5;
 const MAX_BLOCK_MS = 15;
 
-const monitorPort = await findFreePort();
-const MONITOR = {
-  NODE_OPTIONS: `--import=${new URL('./turn/block-monitor.ts', import.meta.url)}`,
-  BLOCK_MONITOR_PORT: `${monitorPort}`,
-};
+const monitor = await createBlockMonitor();
 
 async function takeBlockMs({ name }: TurnProxy): Promise<number> {
-  return name === MONITORED ? Number(await (await fetch(`http://127.0.0.1:${monitorPort}`)).text()) : 0;
+  return name === MONITORED ? await monitor.readLongestMs() : 0;
 }
 
 /** Plays one new conversation. Returns the CPU time of its turns, and their longest block, in milliseconds. */
@@ -55,7 +51,7 @@ const sidecars = [
   [STARTER, SIDECARS[STARTER]],
   [MONITORED, SIDECARS[STARTER]],
 ] as const;
-const envOf = (name: string) => (name === MONITORED ? MONITOR : undefined);
+const envOf = (name: string) => (name === MONITORED ? monitor.env : undefined);
 
 const results = await withProxies({ peers: [], gateways: [], sidecars, envOf }, async (proxies) => {
   for (const load of HISTORY_LOADS)

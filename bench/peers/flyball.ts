@@ -32,6 +32,8 @@ spec:
 /** `POLICIES` with runaway detection, which is off by default. */
 export const RUNAWAY_POLICIES = `${POLICIES}  anomaly: { action: Alert }\n`;
 
+const ANY_PORTS = { FLYBALL_PORT: '0', FLYBALL_HEALTH_PORT: '0' };
+
 export const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
 /**
@@ -51,7 +53,7 @@ export async function startFlyball(
   const state = { XDG_STATE_HOME: join(directory, 'state') };
   return removingAtStop(
     directory,
-    await start({ ...env, ...state, OPENAI_BASE_URL: upstream }, ['--policies', folder]),
+    await startRun({ ...ANY_PORTS, ...env, ...state, OPENAI_BASE_URL: upstream }, ['--policies', folder]),
   );
 }
 
@@ -61,15 +63,16 @@ export function startSharingFlyball(
   env: NodeJS.ProcessEnv,
   control: string,
 ): Promise<PinnedProcess> {
-  return start({ ...env, OPENAI_BASE_URL: upstream }, ['--control', `http://${control}`]);
+  return startRun({ ...ANY_PORTS, ...env, OPENAI_BASE_URL: upstream }, ['--control', `http://${control}`]);
 }
 
-function start(env: NodeJS.ProcessEnv, settings: readonly string[]): Promise<PinnedProcess> {
-  const usual = ['--port', '0', '--summary', 'none'];
+/** Starts `flyball run`. `firstLine` has the values of the command's `variables`, separated by spaces. */
+export function startRun(
+  env: NodeJS.ProcessEnv,
+  settings: readonly string[],
+  variables: readonly string[] = ['FLYBALL_URL'],
+): Promise<PinnedProcess> {
   // `cat` runs until its standard input, a pipe from this process, is closed.
-  const command = ['--', 'sh', '-c', 'echo "$FLYBALL_URL"; exec cat'];
-  return startPinned(SUBJECT_CORE, [FLYBALL, 'run', ...usual, ...settings, ...command], {
-    FLYBALL_HEALTH_PORT: '0',
-    ...env,
-  });
+  const command = ['--', 'sh', '-c', `echo "${variables.map((name) => `$${name}`).join(' ')}"; exec cat`];
+  return startPinned(SUBJECT_CORE, [FLYBALL, 'run', '--summary', 'none', ...settings, ...command], env);
 }

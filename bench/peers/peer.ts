@@ -59,8 +59,12 @@ export async function withPeers<Result>(
  * Starts a peer, and resolves when it accepts calls. The baseline proxy U runs with Node's default flags, and flyball
  * with its own flags.
  */
-export async function startPeer(name: PeerName, origin: string): Promise<Peer> {
-  const env = withoutProxies(process.env);
+export async function startPeer(
+  name: PeerName,
+  origin: string,
+  variables: NodeJS.ProcessEnv = {},
+): Promise<Peer> {
+  const env = { ...withoutProxies(process.env), ...variables };
   const toPeer = (started: PinnedProcess, path = '/v1'): Peer => ({
     name,
     url: chatUrl(started.firstLine + path),

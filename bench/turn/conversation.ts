@@ -11,6 +11,12 @@ import { API_KEY, argumentsOf, HISTORY, sourceCode, TEXT, type TurnApi } from '.
 /** The size of a tool result. Together with the response, each turn adds 9 KB. */
 const RESULT_BYTES = 7_300;
 
+/** Sends a request, and resolves to the body of its response. Rejects if the call fails. */
+export type Post = (url: URL, headers: Readonly<Record<string, string>>, body: Buffer) => Promise<Buffer>;
+
+/** With `post`, the conversation opens no connection of its own, and does not time the first event. */
+type Target = Pick<TurnProxy, 'baseOf' | 'caller'> & { readonly post?: Post };
+
 export class Conversation {
   /** For each turn, the milliseconds until the first bytes of the response's body. */
   readonly firstEventMs: number[] = [];
@@ -21,6 +27,7 @@ export class Conversation {
   readonly #words: Buffer;
   readonly #session = randomUUID();
   readonly #agent: Agent;
+  readonly #post: Post | undefined;
   readonly #token: string | undefined;
   /** A request consists of `#settled`, `#latest` and `#end`. The next request repeats only `#settled` byte for byte. */
   readonly #settled: Buffer[];
@@ -28,8 +35,9 @@ export class Conversation {
   readonly #end: Buffer;
 
   /** The first request has at least `startBytes`. */
-  constructor(api: TurnApi, { baseOf, caller }: Pick<TurnProxy, 'baseOf' | 'caller'>, startBytes = 0) {
+  constructor(api: TurnApi, { baseOf, caller, post }: Target, startBytes = 0) {
     this.#agent = caller ? new TlsAgent({ keepAlive: true, ca: caller.ca }) : new Agent({ keepAlive: true });
+    this.#post = post;
     this.#token = caller?.token;
     this.#api = api;
     this.#words = Buffer.from(api.wordEvents.join(''));
@@ -72,11 +80,9 @@ export class Conversation {
 
   async #send(): Promise<Buffer> {
     const body = this.#body();
-    const headers = {
-      'content-type': 'application/json',
-      'content-length': sizeOf(body),
-      ...this.#api.headers(this.#session, this.#token ?? API_KEY),
-    };
+    const apiHeaders = this.#api.headers(this.#session, this.#token ?? API_KEY);
+    if (this.#post) return this.#post(this.#url, apiHeaders, Buffer.concat(body));
+    const headers = { 'content-type': 'application/json', 'content-length': sizeOf(body), ...apiHeaders };
     const fromMs = performance.now();
     const sent = request(this.#url, { method: 'POST', agent: this.#agent, headers });
     for (const piece of body) sent.write(piece);

@@ -7,20 +7,14 @@ import { serveUntilStdinEnds } from '../pinned-main.ts';
 import { LAST_CHUNK, serveRaw, toChunk } from '../raw-server.ts';
 import { TURN_APIS } from './apis.ts';
 import { HISTORY_LOADS } from './history-loads.ts';
+import { toWrites } from './workload.ts';
 
-const WRITES = 30;
 const BYTES_PER_TOKEN = 4;
 const HEAD = Buffer.from(
   'HTTP/1.1 200 OK\r\ncontent-type: text/event-stream; charset=utf-8\r\ntransfer-encoding: chunked\r\n\r\n',
 );
 
-const ROUTES = [...HISTORY_LOADS, ...TURN_APIS].map((api) => {
-  const size = api.wordEvents.length / WRITES;
-  const writes = Array.from({ length: WRITES }, (_, at) =>
-    toChunk(api.wordEvents.slice(at * size, (at + 1) * size).join('')),
-  );
-  return { api, writes };
-});
+const ROUTES = [...HISTORY_LOADS, ...TURN_APIS].map((api) => ({ api, writes: toWrites(api).map(toChunk) }));
 
 let answers = 0;
 

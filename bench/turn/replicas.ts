@@ -4,7 +4,6 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { findFreePort } from '../../examples/processes/free-port.ts';
 import { startControl } from '../peers/control.ts';
 import { createCredentials } from '../peers/gateway-credentials.ts';
@@ -19,13 +18,13 @@ export const GATEWAY = 'flyball+gateway';
 /** Only the CPU of the forwarding replica, which a forwarded turn takes in addition to that of `GATEWAY`. */
 export const FORWARD = 'flyball-forward';
 
-const POLL_MS = 100;
+type Replica = Required<TurnProxy>;
 
 /** Returns both replicas as proxies. Call `close` after they have stopped. */
 export async function startReplicas(
   policy: string,
   origin: string,
-): Promise<{ readonly proxies: readonly TurnProxy[]; close(): Promise<void> }> {
+): Promise<{ readonly proxies: readonly [serving: Replica, forwarding: Replica]; close(): Promise<void> }> {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
   const { flags, ca, sign } = createCredentials(folder);
   const caller = { ca, token: await sign('ann') };
@@ -37,14 +36,14 @@ export async function startReplicas(
     const address = `127.0.0.1:${await findFreePort()}`;
     const words = ['--control', `http://${control.address}`, '--pod', pod, '--listen', address, ...flags];
     const server = await startServe(origin, { words: [...words, '--agents', 'probe,direct,forwarded'], env });
-    while (!(await server.isReady())) await pause(POLL_MS);
+    await server.untilReady();
     return { ...server, url: `https://${address}` };
   };
   const [a, b] = [await start('a'), await start('b')];
   const probe = new Conversation(MESSAGES, { baseOf: () => `${b.url}/@probe/anthropic`, caller });
   await probe.talk(2).finally(() => probe.close());
   const [serving, forwarding] = (await a.countedTokens('probe')) > 0 ? [a, b] : [b, a];
-  const toProxy = (name: string, { process, url }: typeof a, agent: string): TurnProxy => ({
+  const toProxy = (name: string, { process, url }: typeof a, agent: string): Replica => ({
     name,
     process,
     caller,

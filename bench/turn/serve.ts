@@ -1,6 +1,7 @@
 // Starts `flyball serve` with a state folder of its own.
 
 import { dirname, join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { findFreePort } from '../../examples/processes/free-port.ts';
 import { type ConfiguredProxy, startConfigured } from '../peers/configured-proxy.ts';
 import { FLYBALL } from '../peers/flyball.ts';
@@ -8,9 +9,13 @@ import { withoutProxies } from '../peers/peer.ts';
 import type { PinnedProcess } from '../pinned-process.ts';
 import { readSum } from './turn-proxy.ts';
 
+const POLL_MS = 100;
+
 type Server = {
   readonly process: PinnedProcess;
-  isReady(): Promise<boolean>;
+  readonly metricsUrl: string;
+  /** Resolves when the server has its policies. */
+  untilReady(): Promise<void>;
   /** Returns the output tokens of one agent, or of all. */
   countedTokens(agent?: string): Promise<number>;
 };
@@ -28,6 +33,7 @@ export async function startServe(
 ): Promise<Server> {
   const healthPort = await findFreePort();
   const health = `http://127.0.0.1:${healthPort}`;
+  const metricsUrl = `${health}/metrics`;
   const serve: ConfiguredProxy = {
     programs: [FLYBALL],
     versionFlag: '--version',
@@ -43,10 +49,13 @@ export async function startServe(
   const env = { ...withoutProxies(process.env), ANTHROPIC_BASE_URL: origin, OPENAI_BASE_URL: `${origin}/v1` };
   return {
     process: await startConfigured(serve, origin, { ...env, ...own }),
-    isReady: async () => (await fetch(`${health}/readyz`)).ok,
+    metricsUrl,
+    untilReady: async () => {
+      while (!(await fetch(`${health}/readyz`)).ok) await pause(POLL_MS);
+    },
     countedTokens: (agent = '') =>
       readSum(
-        `${health}/metrics`,
+        metricsUrl,
         new RegExp(`^flyball_tokens_total(?=.*agent="${agent}).*direction="output".* (\\d+)$`, 'gm'),
       ),
   };

@@ -1,7 +1,7 @@
 // A running proxy of the benchmark `turn`.
 
 import type { PinnedProcess } from '../pinned-process.ts';
-import { API_KEY, type TurnApi } from './workload.ts';
+import { API_KEY } from './workload.ts';
 
 export type TurnProxy = {
   readonly name: string;
@@ -9,7 +9,7 @@ export type TurnProxy = {
   /** For a proxy with TLS, the CA to trust and the token to send. */
   readonly caller?: { readonly ca: Buffer; readonly token: string };
   /** Returns the base URL to use in place of the provider's URL. */
-  baseOf(api: TurnApi): string;
+  baseOf(api: { readonly provider: string }): string;
   /** Returns the output token count from the proxy's metrics. Absent if the proxy has no metrics. */
   countedTokens?(): Promise<number>;
 };

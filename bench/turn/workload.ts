@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 export type TurnApi<Event = never> = {
   readonly name: string;
   /** The provider name. The API's route in a sidecar is `/<provider><path>`. */
-  readonly provider: 'anthropic' | 'openai';
+  readonly provider: 'anthropic' | 'openai' | 'gemini' | 'bedrock';
   readonly path: string;
   readonly model: string;
   headers(session: string, key: string): Readonly<Record<string, string>>;
@@ -40,11 +40,18 @@ export const OUTPUT_TOKENS = 620;
 /** The number of uncached prompt tokens. */
 export const FRESH_TOKENS = 2_200;
 
+const WRITES = 30;
 const PHRASE =
   'The| build| fails| because| `|read|Config|`| expects| "|strict|"| —| so| I| will| check| that| file|.\n\n';
 /** The 300 pieces of a response's text. */
 export const WORDS = Array.from({ length: 15 }, () => PHRASE.split('|')).flat();
 export const TEXT = WORDS.join('');
+
+/** Groups the events of the words into the 30 writes in which a mock provider sends them. */
+export function toWrites({ wordEvents }: TurnApi): string[] {
+  const size = wordEvents.length / WRITES;
+  return Array.from({ length: WRITES }, (_, at) => wordEvents.slice(at * size, (at + 1) * size).join(''));
+}
 
 /** Generates source code whose JSON-escaped size is about `bytes`. Each `name` produces different code. */
 export function sourceCode(name: string, bytes: number): string {
