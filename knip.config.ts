@@ -19,6 +19,7 @@ export default {
         'examples/kubernetes/agent.ts',
         'bench/*.ts',
         'bench/churn/generator.ts',
+        'bench/interfaces/{limited-tool,mcp-server,provider}.ts',
         'bench/proof/main.ts',
         'bench/soak/main.ts',
         'bench/turn/provider.ts',

@@ -1,6 +1,6 @@
-// What does a fence add to a coding agent's turn? Exits with 1 if a check fails.
+// What does a fence add to a coding agent's turn?
 //
-// Two sidecars call one provider over TLS, one of them through a real relay.
+// Two sidecars call one provider over TLS, one of them through a real relay. Exits with 1 if a check fails.
 // Run: make bench-fence
 
 import { generateKeyPairSync } from 'node:crypto';
@@ -17,7 +17,7 @@ import { FLYBALL, startMember } from '../examples/processes/member.ts';
 import { RELAY_AUDIENCE } from '../lib/agent-env/fence.ts';
 import { createAuthority, issue } from '../operator/kube/certificates/certificate-authority.ts';
 import { temporaryFolder } from './checkout.ts';
-import { median } from './percentile.ts';
+import { FreshStarts } from './fresh-starts.ts';
 import { cpuMicros, familyBytes, LOAD_CORE, pinLoad, startPinned } from './pinned-process.ts';
 import { printCheck } from './report.ts';
 import { alternate } from './slices.ts';
@@ -73,22 +73,23 @@ const relay = await startRelay();
 // In a cluster, each side resolves one name for a connection. Here neither does.
 const FENCE = { FLYBALL_RELAY: `https://127.0.0.1:${relay.port}`, FLYBALL_RELAY_FILES: folder };
 
-const starts: Awaited<ReturnType<typeof measure>>[] = [];
-while (starts.length < STARTS) starts.push(await measure());
+const starts = await FreshStarts.measure(STARTS, measure);
 for (const [kind, how] of [
   ['open', 'an open'],
   ['fresh', 'a new'],
 ] as const) {
-  const ratio = median(starts.map((start) => start[kind].ratio('fenced', 'direct', 'ms')));
+  const ratioOf = (start: Start): number => start[kind].ratio('fenced', 'direct', 'ms');
+  const ratio = starts.median(ratioOf);
   const ms = (name: string, figure: 'ms' | 'relayMs'): string =>
-    median(starts.map((start) => start[kind].median(name, figure))).toFixed(1);
+    starts.median((start) => start[kind].median(name, figure)).toFixed(1);
+  starts.printRatio(`fence_${kind}_connection_cpu_vs_direct`, ratioOf);
   printCheck(
     ratio <= 1.3,
     `a turn on ${how} connection takes ${ms('fenced', 'ms')} ms of CPU with a fence, and ${ms('direct', 'ms')} ms without: ${ratio.toFixed(2)} times`,
   );
   console.log(`       the relay takes ${ms('fenced', 'relayMs')} ms`);
 }
-const [directMib = 0, fencedMib = 0] = [0, 1].map((side) => median(starts.map(({ mib }) => mib[side] ?? 0)));
+const [directMib = 0, fencedMib = 0] = [0, 1].map((side) => starts.median(({ mib }) => mib[side] ?? 0));
 printCheck(
   fencedMib - directMib <= 10,
   `the sidecar's peak memory is ${fencedMib.toFixed(0)} MiB with a fence, and ${directMib.toFixed(0)} MiB without`,
@@ -96,6 +97,8 @@ printCheck(
 console.log(`       that of the relay is ${peakMib(relay).toFixed(0)} MiB`);
 await Promise.all([relay.stop(), provider.stop()]);
 process.exit();
+
+type Start = Awaited<ReturnType<typeof measure>>;
 
 async function measure() {
   const sides = [await startSide('direct', {}), await startSide('fenced', FENCE)];

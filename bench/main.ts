@@ -17,7 +17,7 @@ const TIMEOUT_MINUTES = 10 * Math.max(3, Number.parseInt(process.env.STARTS ?? '
 
 /**
  * Isolates the benchmark in a loopback-only network, because the gateways of the `turn` benchmark listen on all
- * addresses.
+ * addresses, and `interfaces` names a host that only its mock proxy may reach.
  */
 const LOOPBACK_ALONE = [
   'unshare',
@@ -31,7 +31,7 @@ const LOOPBACK_ALONE = [
 async function run(name: string, machine: string): Promise<BenchmarkResult> {
   console.log(`\n# ${name}`);
   const [program = '', ...words] = [
-    ...(name === 'turn' ? LOOPBACK_ALONE : []),
+    ...(name === 'turn' || name === 'interfaces' ? LOOPBACK_ALONE : []),
     process.execPath,
     pathOf(name),
   ];
