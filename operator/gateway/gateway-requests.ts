@@ -19,19 +19,19 @@ export type GatewayStores = { readonly owners: SharedOwners; readonly keys: Shar
 export async function serveGatewayRequest(
   stores: GatewayStores,
   scope: GatewayScope,
-  { number, operation }: GatewayStoreRequest,
+  request: GatewayStoreRequest,
 ): Promise<GatewayStoreReply> {
-  const reply = await perform(stores, scope, operation).catch((error: unknown) => {
+  const reply = await perform(stores, scope, request).catch((error: unknown) => {
     const { code, message } = toProblem(error);
     return { code, problem: message };
   });
-  return create(GatewayStoreReplySchema, { ...reply, number });
+  return create(GatewayStoreReplySchema, { ...reply, number: request.number });
 }
 
 async function perform(
   { owners, keys }: GatewayStores,
   scope: GatewayScope,
-  operation: GatewayStoreRequest['operation'],
+  { operation, proposedSecret }: GatewayStoreRequest,
 ): Promise<MessageInitShape<typeof GatewayStoreReplySchema>> {
   switch (operation.case) {
     case 'claim': {
@@ -45,7 +45,7 @@ async function perform(
       await owners.release(scope, operation.value);
       return {};
     case 'secret':
-      return { secret: await owners.secret(scope) };
+      return { secret: await owners.secret(scope, proposedSecret) };
     case 'recordKeys':
       // Otherwise the sidecar of any agent in the namespace could raise a cap.
       if ((scope.serviceAccount ?? GATEWAY) !== GATEWAY)

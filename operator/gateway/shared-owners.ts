@@ -144,12 +144,14 @@ export class SharedOwners {
     });
   }
 
-  async secret(scope: GatewayScope): Promise<Uint8Array> {
+  /** A gateway that has no secret yet gets the `proposed` one, if that has the right length. */
+  async secret(scope: GatewayScope, proposed?: Uint8Array): Promise<Uint8Array> {
     const { key, fields, unchanged } = await this.#read(`${prefixOf(scope)}secret`);
     if (fields !== undefined) return Buffer.from(String(fields.hex), 'hex');
-    const put = toPut(key, { hex: randomBytes(SECRET_BYTES).toString('hex') });
+    const secret = proposed?.length === SECRET_BYTES ? Buffer.from(proposed) : randomBytes(SECRET_BYTES);
+    const put = toPut(key, { hex: secret.toString('hex') });
     await this.#store.write([unchanged], [put]).catch(throwAsOutage);
-    return this.secret(scope);
+    return this.secret(scope, proposed);
   }
 
   #isObsolete(fields: ReadKey['fields']): boolean {

@@ -15,6 +15,7 @@ import { ReplicaRequests } from './link/replica-requests.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Operation = NonNullable<MessageInitShape<typeof GatewayStoreRequestSchema>['operation']>;
+type Request = { readonly operation: Operation; readonly proposedSecret?: Uint8Array };
 
 /** The failures that a retry does not fix. */
 const LASTING = ['INVALID', 'EXHAUSTED', 'FORBIDDEN'] as const;
@@ -37,7 +38,7 @@ export const SAVED_SECRET: SnapshotFormat<Uint8Array> = {
 
 /** Implements a gateway's `OwnerStore`, which documents the methods, and writes key records. */
 export class ControlGatewayStore {
-  readonly #requests: ReplicaRequests<Operation, GatewayStoreReply>;
+  readonly #requests: ReplicaRequests<Request, GatewayStoreReply>;
   readonly #clock: Clock;
   readonly #secret: CachedSnapshot<Uint8Array>;
 
@@ -48,8 +49,8 @@ export class ControlGatewayStore {
     this.#requests = new ReplicaRequests({
       clock,
       streams,
-      send: (stream, number, operation) =>
-        stream.send({ message: { case: 'gatewayRequest', value: { number, operation } } }),
+      send: (stream, number, request) =>
+        stream.send({ message: { case: 'gatewayRequest', value: { number, ...request } } }),
       noReplica: 'the control plane is unavailable',
       noReply: 'the control plane did not reply in time',
     });
@@ -69,9 +70,11 @@ export class ControlGatewayStore {
     await this.#requestAbout([key], { case: 'release', value: key });
   }
 
-  async secret(): Promise<Uint8Array> {
+  /** If the gateway has no secret yet, the control plane adopts `proposedSecret`. */
+  async secret(proposedSecret: Uint8Array = new Uint8Array()): Promise<Uint8Array> {
+    const request: Request = { operation: { case: 'secret', value: true }, proposedSecret };
     try {
-      const { secret } = await this.#retrying(() => this.#requests.request({ case: 'secret', value: true }));
+      const { secret } = await this.#retrying(() => this.#requests.request(request));
       this.#secret.save(secret);
       return secret;
     } catch (error) {
@@ -82,7 +85,10 @@ export class ControlGatewayStore {
 
   /** Merges records into those of the namespace, through the `preferred` replica if possible. Rejects with a Problem. */
   async recordKeys(records: readonly KeyRecord[], preferred: ReplicaStream | undefined): Promise<void> {
-    await this.#requests.request({ case: 'recordKeys', value: JSON.stringify(records) }, preferred);
+    await this.#requests.request(
+      { operation: { case: 'recordKeys', value: JSON.stringify(records) } },
+      preferred,
+    );
   }
 
   /** Handles a replica's reply. */
@@ -110,6 +116,6 @@ export class ControlGatewayStore {
   async #requestAbout(keys: readonly string[], operation: Operation): Promise<GatewayStoreReply> {
     const problem = objectKeysProblem(keys);
     if (problem !== undefined) throw new Problem('INVALID', problem);
-    return this.#requests.request(operation);
+    return this.#requests.request({ operation });
   }
 }

@@ -11,6 +11,7 @@ import type { Log } from '../../lib/runtime/log.ts';
 import { type Problem, toProblem } from '../../lib/runtime/problem.ts';
 import { LostFile, ManifestEntry } from '../../lib/state-file/manifest.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
+import { MovedOwners } from '../front-ends/gateway/objects/moved-owners.ts';
 import type { OwnerStore } from '../front-ends/gateway/objects/owner-store.ts';
 import { OWNERS_LAYOUT, SqliteOwnerStore } from '../front-ends/gateway/objects/sqlite-owner-store.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
@@ -46,13 +47,12 @@ export function openGatewayStores(
     return owners;
   }
   if (control.keys !== undefined) gateway?.keys.connect(control.keys);
-  const file = state.folder && join(state.folder, OWNERS_LAYOUT.name);
-  if (gateway !== undefined && file !== undefined && existsSync(file))
-    context.log.warn(
-      `a gateway with a control plane ignores ${OWNERS_LAYOUT.name}: all callers now share the files that were created without one, and the ids of those batches and responses no longer work; delete the file to end this warning`,
-      { file },
-    );
-  return control.gatewayStore;
+  if (gateway === undefined || state.folder === undefined) return control.gatewayStore;
+  const owners = new MovedOwners(state.folder, control.gatewayStore, context.clock);
+  const stopped = new AbortController();
+  context.lifecycle.onStop('object owners', () => stopped.abort(), 0);
+  void owners.copy(context.log, stopped.signal);
+  return owners;
 }
 
 /**

@@ -365,7 +365,6 @@ it('revocations and caps on the machine also hold once its gateway has a control
   );
   alone.server = server;
   alone.url = /can connect at (\S+)/.exec(await server.said('TOKEN COMMAND'))?.[1] ?? '';
-  await server.said('ignores object-owners.db');
   await alone.untilRejected(before.token);
   await alone.run('revoke', after.id);
   await alone.untilRejected(after.token);

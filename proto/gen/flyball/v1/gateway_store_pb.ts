@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/gateway_store.proto.
  */
 export const file_flyball_v1_gateway_store: GenFile = /*@__PURE__*/
-  fileDesc("Ch5mbHliYWxsL3YxL2dhdGV3YXlfc3RvcmUucHJvdG8SCmZseWJhbGwudjEixQEKE0dhdGV3YXlTdG9yZVJlcXVlc3QSDgoGbnVtYmVyGAEgASgNEigKBWNsYWltGAIgASgLMhcuZmx5YmFsbC52MS5PYmplY3RPd25lckgAEisKCW93bmVyc19vZhgDIAEoCzIWLmZseWJhbGwudjEuT2JqZWN0S2V5c0gAEhEKB3JlbGVhc2UYBCABKAlIABIQCgZzZWNyZXQYBSABKAhIABIVCgtyZWNvcmRfa2V5cxgGIAEoCUgAQgsKCW9wZXJhdGlvbiJiChFHYXRld2F5U3RvcmVSZXBseRIOCgZudW1iZXIYASABKA0SDwoHcHJvYmxlbRgCIAEoCRIMCgRjb2RlGAMgASgJEg4KBm93bmVycxgEIAMoCRIOCgZzZWNyZXQYBSABKAwiPQoLT2JqZWN0T3duZXISCwoDa2V5GAEgASgJEgwKBHVzZXIYAiABKAkSEwoLb2Jzb2xldGVfbXMYAyABKAQiGgoKT2JqZWN0S2V5cxIMCgRrZXlzGAEgAygJIkUKCktleVJlY29yZHMSDwoHcmVjb3JkcxgBIAEoCRITCgtpc19jb21wbGV0ZRgCIAEoCBIRCgljb250aW51ZXMYAyABKAhiBnByb3RvMw");
+  fileDesc("Ch5mbHliYWxsL3YxL2dhdGV3YXlfc3RvcmUucHJvdG8SCmZseWJhbGwudjEi3gEKE0dhdGV3YXlTdG9yZVJlcXVlc3QSDgoGbnVtYmVyGAEgASgNEigKBWNsYWltGAIgASgLMhcuZmx5YmFsbC52MS5PYmplY3RPd25lckgAEisKCW93bmVyc19vZhgDIAEoCzIWLmZseWJhbGwudjEuT2JqZWN0S2V5c0gAEhEKB3JlbGVhc2UYBCABKAlIABIQCgZzZWNyZXQYBSABKAhIABIVCgtyZWNvcmRfa2V5cxgGIAEoCUgAEhcKD3Byb3Bvc2VkX3NlY3JldBgHIAEoDEILCglvcGVyYXRpb24iYgoRR2F0ZXdheVN0b3JlUmVwbHkSDgoGbnVtYmVyGAEgASgNEg8KB3Byb2JsZW0YAiABKAkSDAoEY29kZRgDIAEoCRIOCgZvd25lcnMYBCADKAkSDgoGc2VjcmV0GAUgASgMIj0KC09iamVjdE93bmVyEgsKA2tleRgBIAEoCRIMCgR1c2VyGAIgASgJEhMKC29ic29sZXRlX21zGAMgASgEIhoKCk9iamVjdEtleXMSDAoEa2V5cxgBIAMoCSJFCgpLZXlSZWNvcmRzEg8KB3JlY29yZHMYASABKAkSEwoLaXNfY29tcGxldGUYAiABKAgSEQoJY29udGludWVzGAMgASgIYgZwcm90bzM");
 
 /**
  * From a gateway to any replica. If 16 requests have no reply yet, later ones are dropped.
@@ -75,6 +75,14 @@ export type GatewayStoreRequest = Message<"flyball.v1.GatewayStoreRequest"> & {
     value: string;
     case: "recordKeys";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * With `secret`: the 32 bytes to adopt if the gateway has no secret yet, so that the ids that it sealed without a control
+   * plane stay valid. Any other length is ignored.
+   *
+   * @generated from field: bytes proposed_secret = 7;
+   */
+  proposedSecret: Uint8Array;
 };
 
 /**

@@ -1,5 +1,8 @@
 // The interface for recording which caller created each object that a provider stores.
 
+/** The record of one object. `obsoleteMs` is when it no longer counts, or undefined for never. */
+export type OwnerClaim = { readonly user: string; readonly obsoleteMs: number | undefined };
+
 /**
  * The owners of stored objects, shared by the replicas of a gateway. A key has 1 to 256 printable ASCII characters. The
  * bounds are in core/gateway/owner-bounds.ts.

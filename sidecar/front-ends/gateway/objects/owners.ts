@@ -8,7 +8,8 @@ import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { toProblem } from '../../../../lib/runtime/problem.ts';
 import { sleep } from '../../../../lib/runtime/wait.ts';
 import { detached } from '../../../transport/http1/fields.ts';
-import type { OwnerStore } from './owner-store.ts';
+import { claimMissing } from './claim-missing.ts';
+import type { OwnerClaim, OwnerStore } from './owner-store.ts';
 
 const MAX_CACHED = 50_000;
 /** An owner is looked up again after this long, because Gemini lets another user reuse the name of a deleted file. */
@@ -22,8 +23,6 @@ const RESERVED_MS = 600_000;
 const RECORDING_MS = 60_000;
 /** In the cache, stands for an object that had no owner at its last lookup. */
 const NOBODY = '';
-
-type Claim = { readonly user: string; readonly obsoleteMs: number | undefined };
 
 /** Room in the store for the records of a new object. `release` never rejects, and may be called again. */
 export type ReservedRoom = { release(): Promise<void> };
@@ -42,9 +41,9 @@ export class Owners {
   /** NOBODY, and an entry that is no longer fresh, are used only while the store is unavailable. */
   readonly #cache = new BoundedMap<{ readonly owner: string; readonly atMs: number }>(MAX_CACHED);
   /** The new objects whose claims the store has not accepted yet. Each needed a reservation, which bounds them. */
-  readonly #unsaved = new Map<string, Claim>();
+  readonly #unsaved = new Map<string, OwnerClaim>();
   /** The claims that this replica has saved, oldest first. */
-  readonly #saved = new BoundedMap<Claim>(MAX_CACHED);
+  readonly #saved = new BoundedMap<OwnerClaim>(MAX_CACHED);
 
   constructor(store: OwnerStore, parts: OwnersParts) {
     this.#store = store;
@@ -122,7 +121,7 @@ export class Owners {
    * @throws Problem (as a rejection) otherwise. This replica then treats the user as the owner, and keeps retrying until
    * the key is released.
    */
-  async claimCreated(keys: readonly string[], claim: Claim, reservation: ReservedRoom): Promise<void> {
+  async claimCreated(keys: readonly string[], claim: OwnerClaim, reservation: ReservedRoom): Promise<void> {
     for (const key of keys) this.#unsaved.set(key, claim);
     try {
       for (const key of keys)
@@ -152,7 +151,7 @@ export class Owners {
    * Records the owner unless the object has another, or changes when the record is obsolete. Resolves once that is durable.
    * @throws Problem (as a rejection) otherwise. It is not retried, because that could replace a later claim.
    */
-  async claim(id: string, claim: Claim): Promise<void> {
+  async claim(id: string, claim: OwnerClaim): Promise<void> {
     await this.#store.claim(id, claim.user, claim.obsoleteMs);
     // The first claim wins, so the owner is read back. If that fails, the record is durable all the same.
     const [owner] = await this.#store.ownersOf([id]).catch(() => [claim.user]);
@@ -194,14 +193,7 @@ export class Owners {
       if (obsoleteMs <= wallMs + AUDIT_MS) this.#saved.delete(id);
     const ids = [...this.#saved.keys()];
     if (ids.length === 0 || (await this.#store.ownersOf(ids.slice(-1)))[0] !== undefined) return;
-    for (let at = 0; at < ids.length; at += MAX_KEYS_PER_LOOKUP) {
-      const some = ids.slice(at, at + MAX_KEYS_PER_LOOKUP);
-      const owners = await this.#store.ownersOf(some);
-      for (const id of some.filter((_, index) => owners[index] === undefined)) {
-        const claim = this.#saved.get(id);
-        if (claim !== undefined) await this.#store.claim(id, claim.user, claim.obsoleteMs);
-      }
-    }
+    await claimMissing(this.#store, ids, this.#saved);
   }
 
   async #retry(keys: readonly string[]): Promise<void> {

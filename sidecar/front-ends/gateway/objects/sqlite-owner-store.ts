@@ -11,9 +11,10 @@ import {
 } from '../../../../core/gateway/owner-bounds.ts';
 import type { Clock } from '../../../../lib/runtime/clock.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
+import { digestOf } from '../../../../lib/wire/digest.ts';
 import type { SqliteLayout } from '../../../state/sqlite-connection.ts';
 import { SqliteFile } from '../../../state/sqlite-file.ts';
-import type { OwnerStore } from './owner-store.ts';
+import type { OwnerClaim, OwnerStore } from './owner-store.ts';
 
 export const OWNERS_LAYOUT: SqliteLayout = {
   name: 'object-owners.db',
@@ -25,6 +26,37 @@ export const OWNERS_LAYOUT: SqliteLayout = {
     CREATE TABLE IF NOT EXISTS secret (id INTEGER PRIMARY KEY, hex TEXT NOT NULL) STRICT;
   `,
 };
+
+/** The content of the file. `claims` are in the order of their creation, and `digest` changes whenever they do. */
+export type OwnersFile = {
+  readonly claims: Map<string, OwnerClaim>;
+  readonly digest: string;
+  readonly secret: Uint8Array | undefined;
+};
+
+/**
+ * Reads the whole file without changing it. A folder that has never had the file has no claims and no secret.
+ * @throws Problem if the file is lost or cannot be read.
+ */
+export function readOwnersFile(folder: string): OwnersFile {
+  const file = new SqliteFile(folder, OWNERS_LAYOUT, 'read');
+  try {
+    const claims = file
+      .run('SELECT * FROM owner ORDER BY rowid')
+      .map(({ key, user, obsolete_ms }): [string, OwnerClaim] => [
+        String(key),
+        { user: String(user), obsoleteMs: obsolete_ms === null ? undefined : Number(obsolete_ms) },
+      ]);
+    const [row] = file.run('SELECT hex FROM secret');
+    return {
+      claims: new Map(claims),
+      digest: digestOf(claims.map((claim) => JSON.stringify(claim))),
+      secret: row && Buffer.from(String(row.hex), 'hex'),
+    };
+  } finally {
+    file.close();
+  }
+}
 
 export class SqliteOwnerStore implements OwnerStore {
   readonly #file: SqliteFile;

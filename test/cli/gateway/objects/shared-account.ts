@@ -20,9 +20,6 @@ export async function startSharedAccount(upstreams: Record<string, string>, flag
     key: ACCOUNT_KEY,
   });
   const words = [
-    ...(flags.includes('--control')
-      ? []
-      : ['--policies', folder.pathOf('policy.yaml'), '--page-port', 'off']),
     ...['--user-keys', folder.pathOf('keys.pem')],
     ...['--listen', '127.0.0.1:0', '--plain-http', '--state', folder.pathOf('state')],
     ...Object.entries(upstreams).flatMap(([name, value]) => [
@@ -32,7 +29,10 @@ export async function startSharedAccount(upstreams: Record<string, string>, flag
   ];
   const keys = Object.keys(upstreams).map((name) => `${name}=${folder.pathOf('key')}`);
   const serve = async (more: readonly string[]) => {
-    const server = await startServe([...words, ...more], { FLYBALL_PROVIDER_KEYS: keys.join() });
+    const alone = more.includes('--control')
+      ? []
+      : ['--policies', folder.pathOf('policy.yaml'), '--page-port', 'off'];
+    const server = await startServe([...alone, ...words, ...more], { FLYBALL_PROVIDER_KEYS: keys.join() });
     const [, url = ''] = /can connect at (\S+)/.exec(await server.said('TOKEN COMMAND')) ?? [];
     return { server, url };
   };

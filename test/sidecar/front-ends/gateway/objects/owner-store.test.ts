@@ -11,8 +11,12 @@ import { ConnectRequestSchema } from '../../../../../proto/gen/flyball/v1/contro
 import { GatewayStoreReplySchema } from '../../../../../proto/gen/flyball/v1/gateway_store_pb.ts';
 import { ControlGatewayStore, SAVED_SECRET } from '../../../../../sidecar/control/control-gateway-store.ts';
 import type { ReplicaStream } from '../../../../../sidecar/control/link/replica-stream.ts';
+import { MovedOwners } from '../../../../../sidecar/front-ends/gateway/objects/moved-owners.ts';
 import type { OwnerStore } from '../../../../../sidecar/front-ends/gateway/objects/owner-store.ts';
-import { SqliteOwnerStore } from '../../../../../sidecar/front-ends/gateway/objects/sqlite-owner-store.ts';
+import {
+  OWNERS_LAYOUT,
+  SqliteOwnerStore,
+} from '../../../../../sidecar/front-ends/gateway/objects/sqlite-owner-store.ts';
 import { createFolder } from '../../../../folder.ts';
 import { createMemoryStore, MemoryKeys } from '../../../../operator/store/memory-store.ts';
 import { SILENT } from '../../../../silent-log.ts';
@@ -36,7 +40,7 @@ function inFolder(): () => OwnerStore {
 }
 
 function inEtcd(etcd = createMemoryStore(testClock(), new MemoryKeys())) {
-  return (scope: GatewayScope = SCOPE): OwnerStore => {
+  return (scope: GatewayScope = SCOPE): ControlGatewayStore => {
     const stores = {
       owners: new SharedOwners(etcd, testClock(), BOUNDS),
       keys: new SharedKeys(etcd, testClock()),
@@ -121,6 +125,80 @@ describe.each([
       await expect(prepare()().ownersOf(keys)).rejects.toMatchObject({ code: 'INVALID' });
     },
   );
+});
+
+describe('after a move to a control plane', () => {
+  useVirtualTime();
+
+  /** `start` returns the store of a gateway whose state folder has these owners. */
+  async function move(owners: Record<string, string>, obsoleteMs?: number) {
+    const folder = createFolder();
+    const stopped = new AbortController();
+    onTestFinished(() => {
+      stopped.abort();
+      folder.remove();
+    });
+    const alone = new SqliteOwnerStore(folder.path, testClock());
+    for (const [key, user] of Object.entries(owners)) await alone.claim(key, user, obsoleteMs);
+    const secret = await alone.secret();
+    alone.close();
+    const open = inEtcd();
+    const start = () => new MovedOwners(folder.path, open(), testClock());
+    return {
+      folder,
+      secret,
+      start,
+      other: open(),
+      copy: (store = start()) => store.copy(SILENT, stopped.signal),
+    };
+  }
+
+  it('objects keep their owners before they are copied, even against a new claim', async () => {
+    const store = (await move({ a: 'ann', b: 'ann', c: 'cleo' })).start();
+    await store.claim('b', 'ben');
+    await store.release('c');
+    expect(await store.ownersOf(['a', 'b', 'c'])).toEqual(['ann', 'ann', undefined]);
+  });
+
+  it('other replicas get the secret and the owners, until these are obsolete', async () => {
+    const { copy, other, secret } = await move({ a: 'ann', b: 'ben' }, testClock().wallMs() + 60_000);
+    await copy();
+    expect([await other.ownersOf(['a', 'b']), await other.secret()]).toEqual([['ann', 'ben'], secret]);
+    await advance(60_000);
+    expect(await other.ownersOf(['a', 'b'])).toEqual([undefined, undefined]);
+  });
+
+  it('a secret that the replicas already use is kept', async () => {
+    const { start, other } = await move({});
+    const secret = await other.secret();
+    expect(await start().secret()).toEqual(secret);
+  });
+
+  it('a restart does not restore the record of a deleted object', async () => {
+    const { copy, start, other } = await move({ a: 'ann' });
+    await copy();
+    await other.release('a');
+    const restarted = start();
+    await copy(restarted);
+    expect(await restarted.ownersOf(['a'])).toEqual([undefined]);
+  });
+
+  it("a user who has no room delays no other user's records, and the copy is retried", async () => {
+    const { copy, other } = await move({ a: 'ann', b: 'ben' });
+    for (const key of ['x', 'y']) await other.claim(key, 'ann');
+    void copy();
+    await advance(1_000);
+    expect(await other.ownersOf(['a', 'b'])).toEqual([undefined, 'ben']);
+    await other.release('x');
+    await advance(5_000);
+    expect(await other.ownersOf(['a', 'b'])).toEqual(['ann', 'ben']);
+  });
+
+  it('a lost file does not count as one without owners', async () => {
+    const { folder, start } = await move({ a: 'ann' });
+    folder.write(OWNERS_LAYOUT.name, '');
+    await expect(start().ownersOf(['a'])).rejects.toThrow('flyball accept-loss');
+  });
 });
 
 it('without a state folder, owners are kept in memory', async () => {
