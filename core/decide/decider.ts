@@ -7,6 +7,7 @@
 // 4. Otherwise hold the call, or deny it with a retry time (admission-queue.ts).
 
 import { BucketTable } from '../bucket/bucket-table.ts';
+import { resumeUsage } from '../bucket/bucket-usage.ts';
 import { setWallClock } from '../bucket/budget-rows.ts';
 import { mirrorLevel } from '../bucket/lease-rows.ts';
 import { recordBudgetNeed, recordRateNeed, suspectBudgetNeed } from '../bucket/needs.ts';
@@ -511,7 +512,12 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const changed = this.#clock.changeAt(wallMs);
     if (changed !== undefined) this.#activate(changed, nowMs);
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
+    const revived = this.durable?.findRevived(nowMs, wallMs) ?? [];
     const moved = setWallClock(this.#buckets, nowMs, wallMs);
+    // An open call or a lease belongs to the bucket's present period, which must therefore continue.
+    for (const [row, saved] of revived)
+      if (!this.#buckets.isOpen(row) && !this.ownerBuckets.isLeased(row))
+        resumeUsage(this.#buckets, row, saved, nowMs);
     this.#tracker?.touch(moved);
     if (isNewPeriod || moved.length > 0) this.#queue.tryAll(nowMs);
   }
@@ -541,6 +547,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         this.shared?.isPinned(row) === true ||
         this.ownerBuckets.isLeased(row) ||
         this.machine?.isPinned(row) === true,
+      isWorthKeeping: (row, nowMs) => this.durable?.isInDoubt(row, nowMs) === true,
       reshaped: (row) => {
         this.#queue.reshaped(row);
         this.#tracker?.reshaped(row);

@@ -12,6 +12,7 @@ import { isMoved, isStale, usageOf, usedSince } from '../bucket/bucket-usage.ts'
 import { extrasOf } from '../bucket/budget-rows.ts';
 import { shapeOf } from '../bucket/lease-rows.ts';
 import type { SavedUsage } from '../bucket/saved-usage.ts';
+import { JUMP_MS } from '../bucket/wall-clock.ts';
 import type { BucketName } from './key-name.ts';
 import { RecentUsage } from './recent-usage.ts';
 import type { SavedBooks } from './saved-books.ts';
@@ -80,6 +81,11 @@ export function isRemembered(shape: BucketShape): boolean {
  */
 export function saveStepOf(capacity: number): number {
   return Math.ceil(capacity / SAVE_STEPS);
+}
+
+/** True if the bucket has usage, top-ups or a hub's lease. */
+function hasContent({ used, extras, chunk, accounts }: SavedUsage): boolean {
+  return used > 0 || (extras ?? chunk ?? accounts) !== undefined;
 }
 
 /** Tracks each bucket's saved usage to determine which writes are due. Only this process writes the storage. */
@@ -182,6 +188,32 @@ export class DurableUsage implements UsageTracker {
     return this.#tracked.get(row)?.isResumed === true;
   }
 
+  /**
+   * True if the budget's record has usage of a period that only a clock jump has ended. It counts again if the clock is
+   * corrected, so it should not be deleted yet.
+   */
+  isInDoubt(row: BucketIndex, nowMs: number): boolean {
+    const [buckets, saved] = [this.#buckets, this.savedOf(row)];
+    if (saved === undefined || saved.used <= 0 || !buckets.isBudget(row)) return false;
+    return (
+      saved.periodEndMs < buckets.periodEndMs(row) && buckets.clock.hasJumpedOver(saved.periodEndMs, nowMs)
+    );
+  }
+
+  /**
+   * Returns the records that count again if the clock is set to `wallMs`, by bucket. Omits the budgets that have changed
+   * since the jump.
+   */
+  findRevived(nowMs: number, wallMs: number): Map<BucketIndex, SavedUsage> {
+    const revived = new Map<BucketIndex, SavedUsage>();
+    if (wallMs >= this.#buckets.wallMs(nowMs) - JUMP_MS) return revived;
+    for (const [row, { saved }] of this.#tracked) {
+      if (saved === undefined || saved.periodEndMs <= wallMs || !this.isInDoubt(row, nowMs)) continue;
+      if (!hasContent(this.#usageOf(row, nowMs))) revived.set(row, saved);
+    }
+    return revived;
+  }
+
   /** True if this budget's top-ups differ from the saved ones. */
   hasUnsavedExtras(row: BucketIndex): boolean {
     const extras = extrasOf(this.#buckets, row);
@@ -222,10 +254,10 @@ export class DurableUsage implements UsageTracker {
     const rows: BucketIndex[] = [];
     for (const [row, { name, saved }] of this.#tracked) {
       const usage = this.#usageOf(row, nowMs);
-      if (usage.used > 0 || (usage.extras ?? usage.setBack ?? usage.chunk ?? usage.accounts) !== undefined) {
+      if (hasContent(usage) || (usage.setBack !== undefined && !this.isInDoubt(row, nowMs))) {
         records.push({ ...name, ...usage });
         rows.push(row);
-      } else if (saved !== undefined) forgotten.push(name);
+      } else if (saved !== undefined && !this.isInDoubt(row, nowMs)) forgotten.push(name);
     }
     return { forgotten, records, rows, version: ++this.#version };
   }

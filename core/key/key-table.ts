@@ -73,6 +73,8 @@ const OWN_BUCKETS = 2_048;
 export type RowHooks = {
   /** True if the bucket must not be evicted even when full, for example because it has held calls. */
   isPinned(row: BucketIndex): boolean;
+  /** True if the bucket should not be evicted as long as half of the table is free. */
+  isWorthKeeping?(row: BucketIndex, nowMs: number): boolean;
   /** Called when a bucket is created. `saved` is its saved usage. */
   made(row: BucketIndex, name: BucketName, saved: SavedUsage | undefined): void;
   /** Called before a sweep checks whether the bucket is full and can be evicted. */
@@ -284,8 +286,11 @@ export class KeyTable {
     this.#withheld.release();
     const before = this.#buckets.size;
     for (const [id, keys] of this.#rules) {
-      const forget = (row: BucketIndex): boolean => this.#forget(row, keys.rule, nowMs);
-      for (const trust of TRUSTS) this.#sizes[trust] -= keys.pools[trust].sweep(forget, sweptAtOnce);
+      for (const trust of TRUSTS) {
+        const hasRoom = this.#freeOf(trust) >= this.#bounds.maxBuckets / 2;
+        const forget = (row: BucketIndex): boolean => this.#forget(row, keys.rule, hasRoom, nowMs);
+        this.#sizes[trust] -= keys.pools[trust].sweep(forget, sweptAtOnce);
+      }
       if (!keys.live && TRUSTS.every((trust) => keys.pools[trust].isEmpty)) this.#rules.delete(id);
     }
     if (this.#buckets.size < before) this.generation += 1;
@@ -301,10 +306,15 @@ export class KeyTable {
     if (pools !== undefined) for (const trust of TRUSTS) yield* pools[trust].entries(rule.per, only);
   }
 
-  #isFull(pool: KeyPool, { trust, payer, verifiedUser }: Key): boolean {
-    const { maxBuckets, maxKeysPerAgent, bucketsElsewhere } = this.#bounds;
+  #freeOf(trust: Trust): number {
+    const { maxBuckets, bucketsElsewhere } = this.#bounds;
     const left = Math.max(OWN_BUCKETS, maxBuckets - (bucketsElsewhere?.(trust) ?? 0));
-    const free = Math.min(maxBuckets, left) - this.#sizes[trust];
+    return Math.min(maxBuckets, left) - this.#sizes[trust];
+  }
+
+  #isFull(pool: KeyPool, { trust, payer, verifiedUser }: Key): boolean {
+    const { maxBuckets, maxKeysPerAgent } = this.#bounds;
+    const free = this.#freeOf(trust);
     if (free <= 0) return true;
     if (payer === undefined) return false;
     const share =
@@ -470,9 +480,10 @@ export class KeyTable {
     else this.#overrides.set(row, position);
   }
 
-  #forget(row: BucketIndex, rule: LimitRule, nowMs: number): boolean {
+  #forget(row: BucketIndex, rule: LimitRule, hasRoom: boolean, nowMs: number): boolean {
     this.#hooks.swept?.(row, rule, nowMs);
     if (this.#hooks.isPinned(row) || !isForgettable(this.#buckets, row, nowMs)) return false;
+    if (hasRoom && this.#hooks.isWorthKeeping?.(row, nowMs)) return false;
     this.#hooks.forget(row);
     this.#overflowRows.delete(row);
     this.#overrides.delete(row);

@@ -48,6 +48,7 @@ const SCHEMA = `
   ) STRICT, WITHOUT ROWID;
   -- See usage-pruning.ts.
   CREATE TABLE IF NOT EXISTS prune_cursor (name TEXT PRIMARY KEY, ${BUCKET}) STRICT, WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS prune_clock (id INTEGER PRIMARY KEY, seen_ms REAL NOT NULL, trusted_ms REAL NOT NULL) STRICT;
 `;
 
 export const USAGE_LAYOUT: SqliteLayout = {

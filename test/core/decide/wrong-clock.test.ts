@@ -50,6 +50,22 @@ class Machine {
     return passed;
   }
 
+  /** The number of saved records. */
+  get records(): number {
+    return this.#disk.records.length;
+  }
+
+  /** Saves the exact usage, as a graceful shutdown does. */
+  saveExact(): void {
+    const exact = this.#decider.durable?.exact(this.#nowMs);
+    if (exact !== undefined) this.#disk.save(exact);
+  }
+
+  /** Lets a day pass on the monotonic clock. */
+  waitForDay(): void {
+    this.#nowMs += DAY_MS - 5_000;
+  }
+
   #call(): boolean {
     const decision = this.#decider.decide(REQUEST, this.#nowMs);
     if (decision.kind === 'deny') this.waitMs = decision.denial.waitMs;
@@ -93,6 +109,14 @@ describe.each([
     expect(spentOn(days)).toEqual(spent);
   });
 
+  it.each([1, 365])('keeps the usage of a key that is idle while the clock is %i days ahead', (day) => {
+    const machine = new Machine(restarts);
+    expect([machine.spendOn(0, 3), machine.spendOn(day, 0)]).toEqual([3, 0]);
+    machine.saveExact();
+    // The record includes one unit that was saved in advance.
+    expect([machine.spendOn(0), machine.spendOn(1)]).toEqual([1, 5]);
+  });
+
   it('resets at most two extra times, however the clock jumps', async () => {
     await fc.assert(
       fc.property(fc.array(fc.integer({ min: 2, max: 30 }), { maxLength: 12 }), (jumps) => {
@@ -124,9 +148,51 @@ it.each([1, 365])(
   (day) => {
     const machine = new Machine(false);
     const spent = Array.from({ length: 6 }, () => machine.spendOn(0) + machine.spendOn(day, 0));
-    expect(spent).toEqual([5, 5, 5, 0, 0, 0]);
+    expect(spent).toEqual([5, 0, 0, 0, 0, 0]);
   },
 );
+
+describe('the record of an ended period', () => {
+  it('is deleted at once if the clock has advanced normally', () => {
+    const machine = new Machine(false);
+    machine.spendOn(0);
+    machine.waitForDay();
+    machine.spendOn(1, 0);
+    expect(machine.records).toBe(0);
+  });
+
+  it('is deleted a day after a jump', () => {
+    const machine = new Machine(false);
+    machine.spendOn(0);
+    machine.spendOn(365, 0);
+    expect(machine.records).toBe(1);
+    machine.waitForDay();
+    machine.spendOn(366, 0);
+    machine.spendOn(366, 0);
+    expect(machine.records).toBe(0);
+  });
+
+  it('is deleted in spite of a jump if new keys need the room', () => {
+    const rule = { ...DAILY, per: ['user'] } as const;
+    const [decider, disk] = [new Decider({ ...BOUNDS, maxKeysPerAgent: 100 }, { saved: [] }), new Disk()];
+    const save = (): void => {
+      const due = decider.durable?.due(0);
+      if (due !== undefined && disk.save(due)) decider.durable?.written(due);
+    };
+    decider.setWallClock(0, NOON_MS);
+    decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
+    for (let user = 0; user < 60; user++) {
+      const decision = decider.decide({ ...REQUEST, call: createCall({ user: `user-${user}` }) }, 0);
+      if (decision.kind === 'allow') decider.settle(decision.reservation, undefined, 0);
+    }
+    save();
+    expect(disk.records).toHaveLength(60);
+    decider.setWallClock(0, NOON_MS + 365 * DAY_MS);
+    decider.sweep(0);
+    save();
+    expect(disk.records.length).toBeLessThanOrEqual(BOUNDS.maxBuckets / 2);
+  });
+});
 
 it("sidecar shares are charged once, however often the owner's clock jumps", () => {
   const world = new SharedWorld({ seed: 1, rule: createBudget(400), sidecars: 2 });
