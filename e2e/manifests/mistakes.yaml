@@ -41,7 +41,7 @@ spec:
   terminationGracePeriodSeconds: 0
   containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
 ---
-# An agent whose base URL is made of something else.
+# An agent whose base URL has a query string.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: past, namespace: agents}
@@ -55,7 +55,7 @@ spec:
       - name: agent
         image: example.com/agent:1
         command: [node, -e, 'setInterval(() => {}, 1e6)']
-        env: [{name: HOST, value: provider.models.svc}, {name: OPENAI_BASE_URL, value: 'http://$(HOST)/v1'}]
+        env: [{name: OPENAI_BASE_URL, value: 'http://provider.models.svc/v1?team=a'}]
 ---
 # A sidecar whose image nobody has.
 apiVersion: v1

@@ -313,6 +313,8 @@ export class ContainerVariables {
   readonly #containers: (readonly EnvVariable[])[];
   readonly #given: number;
   readonly #markers = new Set<string>();
+  /** The variables that the copies refer to, by name. Equal names have equal definitions. */
+  readonly #referenced = new Map<string, EnvVariable>();
 
   /** `env` is the environment of an already injected sidecar. Existing containers keep their numbers. */
   constructor(env: readonly EnvVariable[] = []) {
@@ -329,19 +331,21 @@ export class ContainerVariables {
   /** Returns the 1-based number assigned to containers with these variables. */
   numberOf(variables: readonly OwnVariable[]): number {
     const renamed = (number: number): EnvVariable[] =>
-      variables.flatMap(([name, definitions]) =>
+      variables.flatMap(({ name, definitions }) =>
         definitions.map((definition, source) => ({
           name: containerVariable(number, name, source + 1),
           ...definition,
         })),
       );
+    for (const each of variables.flatMap(({ referenced }) => referenced))
+      this.#referenced.set(each.name, each);
     const known = this.#containers.findIndex((each, at) => isDeepStrictEqual(each, renamed(at + 1)));
     return known < 0 ? this.#containers.push(renamed(this.#containers.length + 1)) : known + 1;
   }
 
   /** Returns these optional variables, or none if the sidecar would get too many. */
   ifRoomFor(variables: readonly OwnVariable[]): readonly OwnVariable[] {
-    const added = variables.flatMap(([, definitions]) => definitions);
+    const added = variables.flatMap(({ definitions }) => definitions);
     return this.#containers.flat().length + added.length <= MAX_COPIES ? variables : [];
   }
 
@@ -355,6 +359,11 @@ export class ContainerVariables {
   get variables(): EnvVariable[] {
     const added = this.#containers.slice(this.#given);
     const count = added.length === 0 ? [] : [{ name: COUNT, value: String(this.#containers.length) }];
-    return [...count, ...added.flat(), ...[...this.#markers].map((name) => ({ name, value: 'true' }))];
+    return [
+      ...count,
+      ...this.#referenced.values(),
+      ...added.flat(),
+      ...[...this.#markers].map((name) => ({ name, value: 'true' })),
+    ];
   }
 }

@@ -10,13 +10,11 @@ import {
 } from '../../lib/agent-env/base-urls.ts';
 import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../lib/agent-env/container-variables.ts';
 import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
-import type { Container, EnvSource, EnvVariable } from './pod.ts';
+import { type CopiedVariable, copyVariable } from './definitions.ts';
+import type { Container } from './pod.ts';
 
-/** The value of a variable, or a reference to it. */
-type Definition = Omit<EnvVariable, 'name'>;
-
-/** A variable and its candidate definitions. The first one that exists applies. */
-export type OwnVariable = readonly [name: string, definitions: readonly Definition[]];
+/** One of a container's variables, as the sidecar gets it. */
+export type OwnVariable = CopiedVariable & { readonly name: string };
 
 /** The original variables of a container. */
 export type OwnVariables =
@@ -56,10 +54,10 @@ export function ownAddress(container: Container, provider: ProviderAddress, side
   const own = ownBaseUrls(container, provider, sidecar);
   if (own.kind === 'unknown' || baseUrlVariables.some((name) => isSet(container.env, name))) return own;
   const parts = variablesOf(container, derivedUrl?.variables ?? []);
-  const problem = firstProblem(parts, referenceProblem);
+  const problem = firstProblem(parts);
   if (problem !== undefined) return { kind: 'unknown', problem };
-  const named = parts.filter(([name]) => isSet(container.env, name));
-  const values = Object.fromEntries(named.map(([name, [first]]) => [name, first?.value]));
+  const named = parts.filter(({ name }) => isSet(container.env, name));
+  const values = Object.fromEntries(named.map((each) => [each.name, literalOf(each)]));
   const isKnown =
     Object.values(values).includes(undefined) || (derivedUrl?.toUrl(values) ?? url) !== undefined;
   if (isKnown) return { kind: 'known', variables: [...own.variables, ...parts] };
@@ -78,14 +76,16 @@ function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: s
     ? baseUrlVariables.filter((name) => isSet(container.env, name))
     : [];
   const variables = variablesOf(container, named.length > 0 ? named : baseUrlVariables);
-  const values = variables.flatMap(([, definitions]) => definitions.flatMap(({ value }) => value ?? []));
+  const values = variables.flatMap(({ definitions }) => definitions.flatMap(({ value }) => value ?? []));
   const starts = usedIfSet === undefined ? [`${sidecar}/`] : [`${sidecar}/`, '$(FLYBALL_URL)'];
   if (values.some((value) => starts.some((start) => value.startsWith(start))))
     return { kind: 'unknown', problem: undefined };
-  const problem = firstProblem(variables, (definition) => baseUrlProblem(definition, provider));
+  const problem = firstProblem(variables, (value) => baseUrlProblem(value, provider));
   if (problem !== undefined) return { kind: 'unknown', problem };
-  if (new Set(values.map((value) => rootOf(provider, value))).size <= 1) return { kind: 'known', variables };
-  const names = variables.map(([name]) => name).join(' and ');
+  const literals = variables.flatMap((each) => literalOf(each) ?? []);
+  if (new Set(literals.map((value) => rootOf(provider, value))).size <= 1)
+    return { kind: 'known', variables };
+  const names = variables.map(({ name }) => name).join(' and ');
   return { kind: 'unknown', problem: `${names} name different addresses` };
 }
 
@@ -104,10 +104,7 @@ export function inheritedBaseUrls(
 /** Returns the container's proxy variables, which apply to all providers. */
 export function ownProxy(container: Container): OwnVariables {
   const variables = variablesOf(container, PROXY_VARIABLES);
-  const problem = firstProblem(
-    variables.filter(([name]) => name.toUpperCase() !== 'NO_PROXY'),
-    referenceProblem,
-  );
+  const problem = firstProblem(variables.filter(({ name }) => name.toUpperCase() !== 'NO_PROXY'));
   return problem === undefined ? { kind: 'known', variables } : { kind: 'unknown', problem };
 }
 
@@ -117,61 +114,40 @@ export function ownProxy(container: Container): OwnVariables {
  */
 export function ownAwsKeys(container: Container): readonly OwnVariable[] {
   const variables = variablesOf(container, AWS_KEY_VARIABLES);
-  return firstProblem(variables, referenceProblem) === undefined ? variables : [];
+  return firstProblem(variables) === undefined ? variables : [];
 }
 
 function variablesOf(container: Container, names: readonly string[]): OwnVariable[] {
   return names
-    .map((name): OwnVariable => [name, definitionsOf(container, name)])
-    .filter(([, definitions]) => definitions.length > 0);
+    .map((name) => ({ name, ...copyVariable(container, name) }))
+    .filter(({ definitions }) => definitions.length > 0);
 }
 
-/**
- * Returns the candidate definitions of a variable in kubelet's order of precedence: `env`, then the last `envFrom`
- * source that has the key.
- */
-export function definitionsOf({ env, envFrom }: Container, name: string): Definition[] {
-  const own = env?.findLast((variable) => variable.name === name);
-  const sources = (envFrom ?? []).toReversed().flatMap((source) => keyOf(source, name));
-  if (own === undefined) return sources;
-  if (own.valueFrom === undefined) return own.value ? [{ value: own.value }] : [];
-  return [{ valueFrom: own.valueFrom }, ...sources];
-}
-
-/** Returns a reference to the `envFrom` key that would define this variable. The key may not exist. */
-function keyOf({ prefix = '', configMapRef, secretRef }: EnvSource, name: string): Definition[] {
-  const key = name.slice(prefix.length);
-  if (!name.startsWith(prefix) || key === '') return [];
-  const source = (configMapRef ?? secretRef)?.name;
-  const reference = { ...(source !== undefined && { name: source }), key, optional: true };
-  return [
-    { valueFrom: configMapRef === undefined ? { secretKeyRef: reference } : { configMapKeyRef: reference } },
-  ];
-}
-
+/** `check` finds further problems in a literal value. */
 function firstProblem(
   variables: readonly OwnVariable[],
-  problemOf: (definition: Definition) => string | undefined,
+  check: (value: string) => string | undefined = () => undefined,
 ): string | undefined {
-  for (const [name, definitions] of variables) {
-    const problem = definitions.map(problemOf).find((each) => each !== undefined);
+  for (const { name, definitions, problem: ofCopy } of variables) {
+    const value = definitions[0]?.value;
+    const problem = ofCopy ?? (value === undefined ? undefined : check(value));
     if (problem !== undefined) return `${name} ${problem}`;
   }
   return undefined;
 }
 
-function baseUrlProblem(definition: Definition, { looseUrls }: ProviderAddress): string | undefined {
-  const problem = referenceProblem(definition);
-  if (problem !== undefined || definition.value === undefined) return problem;
-  const parsed = parseUpstreamUrl(looseUrls?.complete?.(definition.value) ?? definition.value);
+/** The sidecar checks a URL with references when it starts, because only then is all of it known. */
+function baseUrlProblem(value: string, { looseUrls }: ProviderAddress): string | undefined {
+  if (hasReferences(value)) return /[?@]/.test(value) ? 'contains a query string or a password' : undefined;
+  const parsed = parseUpstreamUrl(looseUrls?.complete?.(value) ?? value);
   return parsed.kind === 'invalid' ? parsed.problem : undefined;
 }
 
-/** Reference types that resolve to the same value in every container of the pod. */
-const COPIED = ['configMapKeyRef', 'secretKeyRef', 'fieldRef'];
+/** The variable's value, or undefined if it is known only at runtime. */
+function literalOf({ definitions: [first] }: OwnVariable): string | undefined {
+  return hasReferences(first?.value ?? '') ? undefined : first?.value;
+}
 
-function referenceProblem({ value, valueFrom }: Definition): string | undefined {
-  if (value === undefined)
-    return COPIED.some((kind) => Object.hasOwn(valueFrom ?? {}, kind)) ? undefined : 'comes from a file';
-  return value.includes('$(') ? 'references other variables' : undefined;
+function hasReferences(value: string): boolean {
+  return value.includes('$(');
 }

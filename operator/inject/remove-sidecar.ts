@@ -12,15 +12,16 @@ import {
   POD_HOOK_FOLDER,
   tunnelVariables,
 } from '../../lib/agent-env/capture-variables.ts';
-import { containerVariable } from '../../lib/agent-env/container-variables.ts';
+import { containerVariable, withOriginalReferences } from '../../lib/agent-env/container-variables.ts';
 import { proxyVariables } from '../../lib/agent-env/forward-proxy.ts';
 import { CAPTURE_PORT } from '../../lib/agent-env/ports.ts';
 import { RUN, SIDECAR_ORIGIN } from './container-environment.ts';
 import { type ContainerPlace, placesOf } from './container-patches.ts';
+import { definitionsOf } from './definitions.ts';
 import { directHostVariables } from './forward-proxy.ts';
 import { EVICTABLE, UNGOVERNED } from './injection.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
-import { definitionsOf, namedVariables } from './own-variables.ts';
+import { namedVariables } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { INJECTED_WITH } from './pod-keys.ts';
 
@@ -40,7 +41,8 @@ const PROXIES = [proxyVariables(SIDECAR_ORIGIN), tunnelVariables(CAPTURE_PORT)];
 export function removeSidecar(pod: Pod, position: number): JsonPatchOperation[] | undefined {
   const { containers, initContainers, volumes } = pod.spec;
   const inits = placesOf('initContainers', initContainers ?? []);
-  const sidecar = inits[position]?.container;
+  const injected = inits[position]?.container;
+  const sidecar = injected && { ...injected, env: (injected.env ?? []).map(toOriginalCopy) };
   const places = [...placesOf('containers', containers), ...inits.toSpliced(position, 1)];
   if (
     sidecar === undefined ||
@@ -57,6 +59,10 @@ export function removeSidecar(pod: Pod, position: number): JsonPatchOperation[] 
     ...toEdits(['spec', 'volumes'], volumes, (volume) => (own.includes(volume.name) ? undefined : volume)),
     { op: 'remove', path: pointer('spec', 'initContainers', position) },
   ];
+}
+
+function toOriginalCopy(copy: EnvVariable): EnvVariable {
+  return copy.value === undefined ? copy : { ...copy, value: withOriginalReferences(copy.value) };
 }
 
 function isProxied(container: Container): boolean {

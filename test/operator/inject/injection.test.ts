@@ -215,7 +215,7 @@ describe('a pod that requests a sidecar', () => {
           containers: [{ name: 'agent', env: [{ name: 'HTTPS_PROXY', value: 'http://$(USER)@proxy' }] }],
         },
       },
-      'injected: calls from the container agent to any provider are not governed, because HTTPS_PROXY references other variables; read the entire value from a Secret',
+      'injected: calls from the container agent to any provider are not governed, because HTTPS_PROXY refers to USER, which is not defined before it; read the entire value from a Secret',
     ],
     [
       "is warned that its containers can read the sidecar's token",

@@ -25,7 +25,10 @@ function remove(parent: Record<string, unknown>, step: string): void {
   else delete parent[step];
 }
 
-/** The data of ConfigMaps and Secrets, by `configMap/NAME` and `secret/NAME`. `fields` has the pod's own fields. */
+/**
+ * The data of ConfigMaps and Secrets, by `configMap/NAME` and `secret/NAME`. `fields` has the pod's own fields, and
+ * `services` the variables that every container gets for the namespace's Services.
+ */
 export type ClusterData = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 type ValueFrom = NonNullable<EnvVariable['valueFrom']>;
@@ -34,7 +37,9 @@ type ValueFrom = NonNullable<EnvVariable['valueFrom']>;
 export function environmentOf({ env, envFrom }: Container, data: ClusterData): Record<string, string> {
   const seen = Object.fromEntries((envFrom ?? []).flatMap((source) => variablesOf(source, data)));
   for (const variable of env ?? []) {
-    const value = variable.valueFrom ? lookUp(variable.valueFrom, data) : expand(variable.value ?? '', seen);
+    const value = variable.valueFrom
+      ? lookUp(variable.valueFrom, data)
+      : expand(variable.value ?? '', { ...data.services, ...seen });
     if (value !== undefined) seen[variable.name] = value;
   }
   return seen;
@@ -49,7 +54,9 @@ function variablesOf(
 }
 
 function expand(value: string, seen: Record<string, string>): string {
-  return value.replaceAll(/\$\((\w+)\)/g, (text, name: string) => seen[name] ?? text);
+  return value.replaceAll(/\$\$|\$\(([^)]*)\)/g, (text, name?: string) =>
+    name === undefined ? '$' : (seen[name] ?? text),
+  );
 }
 
 function lookUp(

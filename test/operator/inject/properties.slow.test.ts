@@ -105,11 +105,11 @@ function destination(env: Record<string, string>, variable: string): string {
     Object.entries(BASE_URLS_OF).find(([, variables]) => variables.includes(variable)) ?? [];
   const names = [variable, ...all];
   const url = names.map((name) => env[name]).find((value) => value !== undefined && value !== '');
-  const address = (url ?? PROVIDERS.find(({ name }) => name === provider)?.url?.href ?? '').replace(
-    /\/+$/,
-    '',
-  );
-  return provider === 'anthropic' ? address.replace(/\/v1$/, '') : address; // This provider's SDK appends the API version.
+  // A reference can yield a URL that is not normalized.
+  const parsed = url === undefined ? PROVIDERS.find(({ name }) => name === provider)?.url : URL.parse(url);
+  const address = trimmed(parsed?.href) ?? '';
+  // This provider's SDK appends the API version.
+  return provider === 'anthropic' ? address.replace(/(?<=[^:/])\/+v1$/, '') : address;
 }
 
 describe('for every pod', () => {

@@ -1,5 +1,4 @@
 # Pod reviewer: injected
-#   calls from the container other to openai are not governed, because OPENAI_BASE_URL references other variables; set their destination in the annotation flyball.dev/upstreams of the pod: openai=URL
 apiVersion: v1
 kind: Pod
 metadata:
@@ -8,7 +7,6 @@ metadata:
   annotations:
     flyball.dev/agent: code-review
     flyball.dev/upstreams: mail=http://mail.tools:9000
-    flyball.dev/ungoverned: "calls from the container other to openai are not governed, because OPENAI_BASE_URL references other variables; set their destination in the annotation flyball.dev/upstreams of the pod: openai=URL"
     cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: flyball-state
 spec:
   containers:
@@ -44,6 +42,8 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: OPENAI_API_BASE
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/openai.2/v1
         - name: ANTHROPIC_BASE_URL
           value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/anthropic
         - name: GOOGLE_GEMINI_BASE_URL
@@ -57,7 +57,8 @@ spec:
         - name: no_proxy
           value: 127.0.0.1,localhost,::1
         - {name: GATEWAY, value: llm.corp.example}
-        - {name: OPENAI_BASE_URL, value: "https://$(GATEWAY)/v1"}
+        - name: OPENAI_BASE_URL
+          value: http://127.0.0.1:15580/run/$(FLYBALL_RUN)/@code-review/openai.2/v1
   volumes:
     - name: flyball-identity
       projected:
@@ -119,7 +120,9 @@ spec:
         - name: FLYBALL_UPSTREAMS
           value: mail=http://mail.tools:9000
         - name: FLYBALL_CONTAINERS
-          value: "1"
+          value: "2"
+        - name: FLYBALL_0_REF_GATEWAY_e8972bdcd48661b7
+          value: llm.corp.example
         - name: FLYBALL_1_OPENAI_BASE_URL
           value: https://llm.corp.example/v1
         - name: FLYBALL_1_ANTHROPIC_BASE_URL
@@ -131,6 +134,8 @@ spec:
           value: http://proxy.corp.example:3128
         - name: FLYBALL_1_NO_PROXY
           value: .corp.example
+        - name: FLYBALL_2_OPENAI_BASE_URL
+          value: https://$(FLYBALL_0_REF_GATEWAY_e8972bdcd48661b7)/v1
       ports:
         - name: flyball-metrics
           containerPort: 15582
