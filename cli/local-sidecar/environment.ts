@@ -311,7 +311,9 @@ export function grpcEnvironment(target: string | undefined): NodeJS.ProcessEnv {
  */
 function withoutVersion(url: URL, version: string): URL {
   const href = trimmed(url.href);
-  return new URL(href.endsWith(version) ? href.slice(0, href.length - version.length) : href);
+  return new URL(
+    trimmed(url.pathname).endsWith(version) ? href.slice(0, href.length - version.length) : href,
+  );
 }
 
 function trimmed(text: string): string {
