@@ -137,18 +137,22 @@ export function decodeResponse(
 
 /**
  * Creates a stream that decodes a response off the event loop; undefined for identity and unknown codings. `first` is
- * the response's first bytes.
+ * the response's first bytes. The stream emits pieces of at most `chunkSize` bytes.
  */
-export function createResponseDecoder(coding: Coding, first: Buffer): Transform | undefined {
+export function createResponseDecoder(
+  coding: Coding,
+  first: Buffer,
+  chunkSize = constants.Z_DEFAULT_CHUNK,
+): Transform | undefined {
   switch (coding) {
     case 'gzip':
-      return createGunzip(cutZlib());
+      return createGunzip({ ...cutZlib(), chunkSize });
     case 'deflate':
-      return (isZlib(first) ? createInflate : createInflateRaw)(cutZlib());
+      return (isZlib(first) ? createInflate : createInflateRaw)({ ...cutZlib(), chunkSize });
     case 'br':
-      return createBrotliDecompress(cutBrotli());
+      return createBrotliDecompress({ ...cutBrotli(), chunkSize });
     case 'zstd':
-      return createZstdDecompress(cutZstd());
+      return createZstdDecompress({ ...cutZstd(), chunkSize });
     case 'identity':
     case 'unknown':
       return undefined;

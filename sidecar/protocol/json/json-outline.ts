@@ -3,7 +3,15 @@
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import { ItemList, type RunAt } from './item-list.ts';
 import { JsonScan, type KnownParts, type LongPart, MAX_DEPTH } from './json-scan.ts';
-import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
+import {
+  digitsEnd,
+  integerRun,
+  isEscaped,
+  MALFORMED,
+  scalarEnd,
+  spaceEnd,
+  stringEnd,
+} from './json-tokens.ts';
 import type { RunFinder, RunStart } from './known-runs.ts';
 
 export type JsonOutline = KnownParts & {
@@ -130,6 +138,7 @@ class Outliner {
     const first = this.#pos;
     while (this.#expected !== 'nothing') {
       if (this.#item === undefined && this.#consumeKnownRun()) return false;
+      if (this.#consumeIntegers(window)) continue;
       const end = tokenEnd(window, this.#pos);
       if (end >= window.length) return this.#pos === first;
       if (end - this.#pos >= MIN_LISTED_BYTES && window[this.#pos] === QUOTE)
@@ -137,6 +146,17 @@ class Outliner {
       this.#consume(end);
     }
     return false;
+  }
+
+  /** Consumes a run of token ids at once, because each would otherwise pass through the state machine twice. Returns false if there is none. */
+  #consumeIntegers(window: Buffer): boolean {
+    const byte = window[this.#pos] ?? 0;
+    if (byte < ZERO || byte > NINE || this.#expected !== 'value' || this.#open.at(-1)?.element !== 'value')
+      return false;
+    const { count, end } = integerRun(window, this.#pos, window.length);
+    this.#values += count;
+    this.#pos = end;
+    return count > 0;
   }
 
   /** At the start of an item, consumes a known run and returns true, or else opens a new item. */

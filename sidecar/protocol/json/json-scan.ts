@@ -3,7 +3,15 @@
 
 import type { Steps } from '../../../lib/runtime/slices.ts';
 import { type JsonKeyTable, LOOK_ALIKE } from './json-keys.ts';
-import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
+import {
+  decodeString,
+  integerRun,
+  MALFORMED,
+  numberIn,
+  scalarEnd,
+  spaceEnd,
+  stringEnd,
+} from './json-tokens.ts';
 
 /** Maximum nesting depth. */
 export const MAX_DEPTH = 64;
@@ -253,9 +261,12 @@ export class JsonScan {
   /** Consumes consecutive numbers in an array, until a yield is due. Returns how many. */
   skipNumbers(): number {
     const { bytes, end } = this;
-    let count = 0;
     let pos = this.peek() === END ? end : this.pos;
-    let next = pos;
+    const run = integerRun(bytes, pos, Math.min(end, this.pauseAt));
+    let { count } = run;
+    // The scan stays before the run's last comma, unless another number follows.
+    if (count > 0) pos = run.end - 1;
+    let next = count > 0 ? this.spaceEnd(run.end) : pos;
     while (isNumber(bytes[next])) {
       count += 1;
       pos = this.spaceEnd(this.partAt(next)?.end ?? scalarEnd(bytes, next, end));

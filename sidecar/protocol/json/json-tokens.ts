@@ -6,6 +6,7 @@ const CARRIAGE_RETURN = 0x0d;
 const SPACE = 0x20;
 const QUOTE = 0x22;
 const PLUS = 0x2b;
+const COMMA = 0x2c;
 const MINUS = 0x2d;
 const DOT = 0x2e;
 const ZERO = 0x30;
@@ -97,6 +98,28 @@ export function isEscaped(bytes: Buffer, start: number, at: number): boolean {
 /** The offset after the number, `true`, `false` or `null` at `start`; MALFORMED if there is none. */
 export function scalarEnd(bytes: Buffer, start: number, end: number): number {
   return (bytes[start] ?? 0) <= NINE ? numberEnd(bytes, start, end) : literalEnd(bytes, start);
+}
+
+/**
+ * Counts the integers from `start` on that are each followed by a comma before `end`, as token ids are. The run ends
+ * after the last such comma, before whatever else comes next.
+ */
+export function integerRun(bytes: Buffer, start: number, end: number): { count: number; end: number } {
+  let count = 0;
+  let runEnd = start;
+  let first = start;
+  for (let pos = start; pos < end; pos += 1) {
+    const byte = bytes[pos] ?? 0;
+    if (byte >= ZERO && byte <= NINE) continue;
+    const hasLeadingZero = bytes[first] === ZERO && pos > first + 1;
+    if (byte !== COMMA || pos === first || hasLeadingZero) break;
+    count += 1;
+    runEnd = pos + 1;
+    // Python writes a space after each comma.
+    if (bytes[runEnd] === SPACE) pos += 1;
+    first = pos + 1;
+  }
+  return { count, end: runEnd };
 }
 
 /** Returns the offset after the number at `start` (RFC 8259, section 6). */

@@ -21,6 +21,7 @@ import {
   type SearchCount,
   type Word,
 } from './response-shape.ts';
+import { StructureSearch } from './structure-search.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -29,9 +30,6 @@ const OPEN_OBJECT = 0x7b;
 /** The bit that distinguishes `{` from `[`. */
 const BRACE_BIT = 0x20;
 const EMPTY = Buffer.alloc(0);
-
-const IS_STRUCTURE = new Uint8Array(256);
-for (const byte of Buffer.from('"{}[]:,')) IS_STRUCTURE[byte] = 1;
 
 const WORDS: ReadonlySet<string> = new Set<Word>(['id', 'status', 'type', 'model', 'tier', 'finish']);
 
@@ -128,9 +126,10 @@ export class JsonResponseReader implements UsageReader {
       this.hasBegun = true;
       this.isOver = this.readWhole(chunk);
     }
+    const search = new StructureSearch(chunk);
     let pos = 0;
     while (pos < chunk.length && !this.isOver) {
-      pos = this.isInString ? this.passString(chunk, pos) : this.passStructure(chunk, pos);
+      pos = this.isInString ? this.passString(chunk, pos) : this.passStructure(chunk, search, pos);
     }
     if (this.isKeeping) this.span.carry(chunk, chunk.length);
     return chunk;
@@ -161,8 +160,8 @@ export class JsonResponseReader implements UsageReader {
   }
 
   /** Advances past the next opening quote, or to the end of the chunk. */
-  private passStructure(chunk: Buffer, start: number): number {
-    let pos = structureFrom(chunk, start);
+  private passStructure(chunk: Buffer, search: StructureSearch, start: number): number {
+    let pos = search.next(start, this.isAmongMembers);
     while (pos < chunk.length) {
       const byte = chunk[pos] ?? 0;
       pos += 1;
@@ -175,7 +174,7 @@ export class JsonResponseReader implements UsageReader {
       else if ((byte | BRACE_BIT) === OPEN_OBJECT) this.open(byte);
       else this.close(chunk, pos);
       if (this.isOver) return pos;
-      pos = structureFrom(chunk, pos);
+      pos = search.next(pos, this.isAmongMembers);
     }
     return pos;
   }
@@ -241,7 +240,6 @@ export class JsonResponseReader implements UsageReader {
   }
 
   private passComma(): void {
-    if (this.depth !== this.levels.length || !this.innermost.isObject) return;
     this.isKeeping = false;
     this.enter(undefined);
     this.expectsKey = true;
@@ -300,6 +298,11 @@ export class JsonResponseReader implements UsageReader {
     else this.isText = part === 'text' || (typeof part === 'object' && part.isText);
   }
 
+  /** Whether the position is directly inside an object whose members are read. Commas matter nowhere else. */
+  private get isAmongMembers(): boolean {
+    return this.depth === this.levels.length && this.innermost.isObject;
+  }
+
   private get innermost(): Level {
     return this.levels.at(-1) ?? { shape: this.shape, isObject: false };
   }
@@ -312,11 +315,4 @@ export class JsonResponseReader implements UsageReader {
 
 function isWord(part: Part | undefined): part is Word | SearchCount {
   return typeof part === 'function' || (typeof part === 'string' && WORDS.has(part));
-}
-
-/** The offset of the next quote, bracket, colon or comma; the length of the chunk when there is none. */
-function structureFrom(chunk: Buffer, start: number): number {
-  let pos = start;
-  while (pos < chunk.length && IS_STRUCTURE[chunk[pos] ?? 0] === 0) pos += 1;
-  return pos;
 }

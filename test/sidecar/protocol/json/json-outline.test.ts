@@ -98,3 +98,18 @@ describe('scan limits', () => {
       );
   });
 });
+
+it.each([
+  ['compact', '1,20,300,0', 4],
+  ['spaced', '1, 20,  300 ,0', 4],
+  ['mixed with other values', '1,2,"a",3,-4,5.5,6,[7,8],9', 9],
+  ['malformed', '1,02,3', undefined],
+  ['missing', '1,,3', undefined],
+  ['unfinished', '1,2,', undefined],
+])('counts token ids that are %s in the same way for any step size', (_, ids, tokens) => {
+  const request = Buffer.from(`{"input":[[${ids}]]}`);
+  const whole = ENDPOINTS.embeddings.parseRequest(request);
+  expect(whole.kind === 'parsed' ? whole.facts.calls[0]?.features?.tokens : undefined).toBe(tokens);
+  for (let stepBytes = 8; stepBytes < request.length; stepBytes++)
+    expect(runToCompletion(parseOutlined(ENDPOINTS.embeddings, request, stepBytes))).toEqual(whole);
+});

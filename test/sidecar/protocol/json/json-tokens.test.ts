@@ -1,6 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeString, MALFORMED, stringEnd } from '../../../../sidecar/protocol/json/json-tokens.ts';
+import {
+  decodeString,
+  integerRun,
+  MALFORMED,
+  stringEnd,
+} from '../../../../sidecar/protocol/json/json-tokens.ts';
 
 /** The reference model: byte by byte. */
 function plainStringEnd(text: string, start: number, end: number): number {
@@ -34,4 +39,17 @@ describe('a string', () => {
     );
     expect(decoded).toEqual(texts.map((text) => JSON.parse(`"${text}"`)));
   });
+});
+
+it('a run of integers ends after the last comma that follows a valid one', async () => {
+  const piece = fc.constantFrom('0', '7', '7', '42,', '42, ', ',', ' ', '.', '-', ']');
+  await fc.assert(
+    fc.property(fc.array(piece, { maxLength: 20 }), fc.nat(40), (pieces, cut) => {
+      const text = pieces.join('');
+      const end = Math.min(cut, text.length);
+      const [run = ''] = /^(?:0|[1-9]\d*),(?: ?(?:0|[1-9]\d*),)*/.exec(text.slice(0, end)) ?? [];
+      const expected = { count: run.split(',').length - 1, end: 1 + run.length };
+      expect(integerRun(Buffer.from(`[${text}`), 1, 1 + end)).toEqual(expected);
+    }),
+  );
 });
