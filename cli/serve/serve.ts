@@ -29,6 +29,7 @@ import { settingsProblem } from '../local-sidecar/settings-problem.ts';
 import { SERVE_NAME, SHARED_STATE, sharedStateProblem } from '../local-sidecar/shared-state.ts';
 import { createProjectLookup } from '../machine/run-projects.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
+import { restartWithConcurrentCompiler } from './concurrent-compiler.ts';
 
 const TABLE = {
   ...SIDECAR_SETTINGS,
@@ -85,7 +86,7 @@ export const serve: Command<typeof TABLE> = {
     max: 0,
     hint: (word) => `To govern one command: flyball run -- ${word}`,
   },
-  run: async ({ settings, given, version, terminal }) => {
+  run: async ({ settings, given, version, terminal, secretEnv }) => {
     const problem =
       settingsProblem(given) ??
       (settings.sharedState ? sharedStateProblem(given) : undefined) ??
@@ -95,6 +96,7 @@ export const serve: Command<typeof TABLE> = {
       terminal.err(`flyball serve: ${problem}\n`, 'error');
       return EXIT.usage;
     }
+    if (settings.listen) restartWithConcurrentCompiler(process, { ...terminal.env, ...secretEnv?.reveal() });
     await applySystemSettings(terminal, process.platform);
     const started = await start({ settings, version, terminal }).catch(
       (error: unknown): Start => ({ kind: 'failed', problems: [toProblem(error).message] }),
