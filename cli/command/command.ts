@@ -28,6 +28,11 @@ export type Terminal = {
    * Control characters outside ASCII are escaped, except in a `file`, which is made from the user's own.
    */
   out(text: string, form?: 'prose' | 'file'): void;
+  /**
+   * Waits until everything passed to `out` has been written. Resolves to false if it cannot be, for example because the
+   * reader has closed the pipe. Omitted on terminals where `out` buffers nothing.
+   */
+  flushOut?(): Promise<boolean>;
   /** Writes a message for the user. In a pod it becomes a log line, with the level `info` by default. */
   err(text: string, level?: LogLevel, relevance?: Relevance): void;
   /**

@@ -5,9 +5,13 @@ import { toUsd } from '../../core/call/usd.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { parseColumn } from '../../core/history/custom-columns.ts';
 import { CUSTOM_COLUMNS, NO_AMOUNTS, type UsageAmounts } from '../../core/history/hour-sum.ts';
-import { type Now, parseSpan } from '../../core/history/time-span.ts';
-import type { ReportGroup, ReportRow } from '../../core/history/usage-report.ts';
+import { type NamedSpan, type Now, parseSpan, spanAt } from '../../core/history/time-span.ts';
+import type { HistoryQuery, HistoryRow } from '../../core/history/usage-history.ts';
+import { type ReportGroup, type ReportRow, toReport } from '../../core/history/usage-report.ts';
+import { Problem, toProblem } from '../../lib/runtime/problem.ts';
+import type { Terminal } from '../command/command.ts';
 import { toCsv } from './csv.ts';
+import { type HistorySource, openSource } from './history-source.ts';
 
 /** The dimensions by which usage is grouped. Each combination of values becomes one FOCUS charge. */
 export const FOCUS_GROUPS: readonly ReportGroup[] = [
@@ -22,10 +26,45 @@ export const FOCUS_GROUPS: readonly ReportGroup[] = [
 ];
 
 /**
- * Formats rows as FOCUS CSV. `rows` must be grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are
- * omitted.
+ * Prints the usage that `query` selects as FOCUS CSV. It reads and writes one day at a time, so its memory does not grow
+ * with the period. Stops early if standard output is closed.
+ *
+ * @throws Problem if the source fails. If anything has been printed by then, the output ends in a line that is not valid CSV.
  */
-export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
+export async function printFocus(
+  source: HistorySource,
+  query: HistoryQuery,
+  now: Now,
+  terminal: Terminal,
+): Promise<void> {
+  await using history = await openSource(source);
+  const days = toDays(await history.query({ ...query, by: ['hourMs'] }), now);
+  terminal.out(toCsv([Object.keys(toCharge([], NO_AMOUNTS, () => []))]));
+  for (const { label, fromMs, toMs } of days) {
+    const span = { fromMs: Math.max(fromMs, query.fromMs), toMs: Math.min(toMs, query.toMs) };
+    try {
+      const rows = toReport(await history.query({ ...query, ...span }), FOCUS_GROUPS, now.timeZone);
+      terminal.out(toCharges(rows, now));
+    } catch (error) {
+      // A pipeline may ignore the exit code. The quote is never closed, so that a CSV parser rejects the file.
+      terminal.out(`"error: this export is incomplete: it ends before ${label}\r\n`);
+      const { code, message } = toProblem(error);
+      throw new Problem(code, `the export is incomplete: failed to read ${label}: ${message}`, error);
+    }
+    if ((await terminal.flushOut?.()) === false) return;
+  }
+}
+
+/** The days that contain these hours, in order. */
+function toDays(hours: readonly HistoryRow[], { timeZone }: Now): NamedSpan[] {
+  const days: NamedSpan[] = [];
+  for (const wallMs of hours.map(({ hourMs = 0 }) => hourMs).sort((a, b) => a - b))
+    if (wallMs >= (days.at(-1)?.toMs ?? wallMs)) days.push(spanAt('day', { wallMs, timeZone }));
+  return days;
+}
+
+/** Formats rows that are grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are omitted. */
+function toCharges(rows: readonly ReportRow[], now: Now): string {
   const known = new Map<string, readonly string[]>();
   const boundsOf = (label: string) => known.getOrInsertComputed(label, () => toBounds(label, now));
   const charges = rows
@@ -33,7 +72,7 @@ export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
       ({ amounts }) => amounts.calls + amounts.inputTokens + amounts.outputTokens + amounts.spendMicros > 0,
     )
     .map(({ values, amounts }) => Object.values(toCharge(values, amounts, boundsOf)));
-  return toCsv([Object.keys(toCharge([], NO_AMOUNTS, () => [])), ...charges]);
+  return toCsv(charges);
 }
 
 function toBounds(label: string, now: Now): readonly string[] {

@@ -34,6 +34,8 @@ export type HistorySource = {
    * @throws Problem if the source cannot be read. The message includes the fix.
    */
   query(query: HistoryQuery): Promise<readonly HistoryRow[]>;
+  /** See `openSource`. Omitted if the source keeps nothing between queries. */
+  readonly open?: (() => Promise<OpenSource>) | undefined;
   /**
    * Lists unfinished jobs.
    *
@@ -44,15 +46,37 @@ export type HistorySource = {
   plans?(): Promise<readonly PlanRow[]>;
 };
 
+/** A source that stays open until it is disposed of. */
+type OpenSource = Pick<HistorySource, 'query'> & AsyncDisposable;
+
+/**
+ * Opens a source for a series of queries. They all read the same files and processes, so a process that stops responding
+ * makes a query fail, instead of being left out. Throws as `HistorySource.query` does.
+ */
+export async function openSource(source: HistorySource): Promise<OpenSource> {
+  return source.open?.() ?? { query: (query) => source.query(query), [Symbol.asyncDispose]: async () => {} };
+}
+
+/** Derives single queries from `open`. */
+function openedBy(open: () => Promise<OpenSource>): Pick<HistorySource, 'open' | 'query'> {
+  return {
+    open,
+    query: async (query) => {
+      await using source = await open();
+      return await source.query(query);
+    },
+  };
+}
+
 /** The history in a state folder. A missing file is not created. */
 export function folderHistory(folder: string): HistorySource {
   return {
     name: `in ${folder}`,
     elsewhere: 'For another state folder, pass --state DIR. For a control plane, pass --control URL.',
-    query: (query) => {
+    ...openedBy(async () => {
       const history = openHistory(join(folder, HISTORY_FILE));
-      return history.query(query).finally(() => history.close());
-    },
+      return { query: (query) => history.query(query), [Symbol.asyncDispose]: () => history.close() };
+    }),
     openJobs: async () => listOpenJobs(folder),
   };
 }
@@ -71,7 +95,11 @@ export function machineHistory(machine: Machine, timeoutMs?: number, saved = fol
   };
   return {
     ...(inFolder[0] ?? { name: `at ${machine.sidecars[0]?.name}` }),
-    query: async (query) => queryAll(await findSources(), query),
+    ...openedBy(async () => {
+      const sources = await Promise.all((await findSources()).map(openSource));
+      const close = async () => void (await Promise.all(sources.map((each) => each[Symbol.asyncDispose]())));
+      return { query: (query) => queryAll(sources, query), [Symbol.asyncDispose]: close };
+    }),
     openJobs: async () =>
       (await Promise.all((await findSources()).map((source) => source.openJobs()))).flat(),
     plans: async () => listPlans(machine, await fetchViews(machine)),
@@ -80,7 +108,7 @@ export function machineHistory(machine: Machine, timeoutMs?: number, saved = fol
 
 /** Sums the rows of several sources. Throws as `HistorySource.query` does. */
 export async function queryAll(
-  sources: readonly HistorySource[],
+  sources: readonly Pick<HistorySource, 'query'>[],
   query: HistoryQuery,
 ): Promise<HistoryRow[]> {
   const rows = (await Promise.all(sources.map((source) => source.query(query)))).flat();

@@ -30,7 +30,7 @@ import { tableLines } from '../terminal/table.ts';
 import { describeCacheLoss, describeEquivalents, nameModels } from '../terminal/usage-table.ts';
 import { causeLines, hasCause, isByCause, sortByCount } from './cause-table.ts';
 import { toCsv } from './csv.ts';
-import { toFocusCsv } from './focus.ts';
+import { printFocus } from './focus.ts';
 import type { UsageRequest } from './history-flags.ts';
 import type { HistorySource } from './history-source.ts';
 import { describeOpenJobs } from './open-jobs.ts';
@@ -74,7 +74,8 @@ export async function showHistory(
     where: user === undefined ? where : { ...where, user: [user] },
   };
   if (user !== undefined) await warnIfMerged(source, query, request, terminal);
-  if (request.form !== 'table') terminal.out(await toExport(source, query, request, terminal));
+  if (request.form === 'focus') await printFocus(source, query, request.now, terminal);
+  else if (request.form !== 'table') terminal.out(await toExport(source, query, request, terminal));
   else await (isByCause(request.groups) ? showCauses : showSpending)(source, query, request, terminal);
   return EXIT.ok;
 }
@@ -87,7 +88,6 @@ async function toExport(
 ): Promise<string> {
   const { form, groups, now } = request;
   const rows = toReport(await source.query(query), groups, now.timeZone);
-  if (form === 'focus') return toFocusCsv(rows, now);
   if (form === 'csv') return toUsageCsv(rows, request);
   return toJson(rows, await findOpenJobs(source, query, terminal), (await source.plans?.()) ?? [], request);
 }

@@ -81,7 +81,7 @@ function openMachineHistory(find: () => Machine, folder: string): Omit<OpenHisto
   const opened = openHistory(join(folder, HISTORY_FILE));
   const saved = (each: string): HistorySource => ({
     ...folderHistory(each),
-    ...(each === folder && { query: (asked) => opened.query(asked) }),
+    ...(each === folder && { query: (asked) => opened.query(asked), open: undefined }),
   });
   return {
     query: async (asked) => [...(await machineHistory(find(), undefined, saved).query(asked))],

@@ -46,6 +46,10 @@ export function createProcessTerminal(packageRoot?: URL): Terminal {
       const linked = form === 'prose' ? link(text) : text;
       write(process.stdout, form === 'file' ? text : escapeControls(linked), outFailed);
     },
+    flushOut: () =>
+      new Promise((resolve) =>
+        write(process.stdout, '', outFailed, (error) => resolve(!error && !isOutBroken)),
+      ),
     err,
     isErrOnScreen: () => process.stderr.isTTY === true,
     errColumns,
@@ -88,9 +92,14 @@ function paintMessage(text: string, level: LogLevel | undefined): string {
  * Writes to a stream, and adds the error listener on the first write. The listener is not added earlier because Node
  * opens a standard stream on first access, which changes the mode of a pipe that other processes share.
  */
-function write(stream: NodeJS.WriteStream, text: string, failed: (error: Error) => void): void {
+function write(
+  stream: NodeJS.WriteStream,
+  text: string,
+  failed: (error: Error) => void,
+  written?: (error?: Error | null) => void,
+): void {
   if (stream.listenerCount('error', failed) === 0) stream.on('error', failed);
-  stream.write(text);
+  stream.write(text, written);
 }
 
 function ignore(): void {}
