@@ -7,6 +7,7 @@ import { Relay } from '../../sidecar/mcp/stdio/relay.ts';
 import { SidecarClient } from '../../sidecar/mcp/stdio/sidecar-client.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { NO_STATE } from '../../sidecar/state/open-state.ts';
+import type { SendWholeRequest } from '../../sidecar/transport/http1/local-transfer.ts';
 import { serverAccountProblem } from '../command/accounts.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { findRunAddress } from '../machine/registry.ts';
@@ -25,9 +26,16 @@ const WRAP_FLAGS: ReadonlySet<string> = new Set([
   '--accounts',
 ]);
 
+/** `base` may include an agent name in its path. `send` is set if the sidecar runs in this process. */
+type FoundSidecar = { readonly base: URL; readonly send?: SendWholeRequest | undefined };
+
 type FoundSidecars =
-  /** Sidecar URLs, in the order in which they check a call. Each may include an agent name in its path. */
-  | { readonly kind: 'found'; readonly bases: readonly [URL, ...URL[]]; leave(): Promise<unknown> }
+  /** The sidecars, in the order in which they check a call. */
+  | {
+      readonly kind: 'found';
+      readonly sidecars: readonly [FoundSidecar, ...FoundSidecar[]];
+      leave(): Promise<unknown>;
+    }
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
 export const mcp: Command<typeof MCP_SETTINGS> = {
@@ -123,7 +131,7 @@ async function runServer(invocation: McpInvocation): Promise<number> {
     found.problems.forEach(warn);
     return EXIT.failed;
   }
-  const sidecars = found.bases.map((base) => new SidecarClient(base, settings.name));
+  const sidecars = found.sidecars.map(({ base, send }) => new SidecarClient(base, settings.name, send));
   const client = { from: process.stdin, to: process.stdout };
   let relayed: Promise<void> | undefined;
   const end = await runChild(rest, terminal.env, {
@@ -150,7 +158,7 @@ async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
   if (address === undefined) return findOfServer(invocation, undefined);
   const ofAgent = await connect(address);
   if (ofAgent.kind === 'none') return ofAgent;
-  const [base] = ofAgent.bases;
+  const [{ base }] = ofAgent.sidecars;
   // Only flags count, because variables may be inherited from the run.
   const isFlag = (name: 'join' | 'policies' | 'state'): boolean => given.get(name)?.startsWith('--') === true;
   if (!isFlag('policies') && (!isFlag('join') || settings.join?.port === base.port)) {
@@ -161,7 +169,7 @@ async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
   }
   const state = isFlag('state') || settings.state === NO_STATE ? settings.state : undefined;
   const own = await findOfServer({ ...invocation, settings: { ...settings, state } }, base);
-  return own.kind === 'none' ? own : { ...own, bases: [base, ...own.bases] };
+  return own.kind === 'none' ? own : { ...own, sidecars: [{ base }, ...own.sidecars] };
 }
 
 async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined): Promise<FoundSidecars> {
@@ -171,7 +179,9 @@ async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined)
     // module.
     const { startOwnSidecar } = await import('./own-sidecar.ts');
     const own = await startOwnSidecar(invocation, ofAgent);
-    return own.kind === 'none' ? own : { ...own, bases: [new URL(own.origin)] };
+    return own.kind === 'none'
+      ? own
+      : { ...own, sidecars: [{ base: new URL(own.origin), send: own.sidecar?.send }] };
   }
   if (join?.protocol === 'https:')
     return none(
@@ -191,7 +201,7 @@ async function connect(address: string): Promise<FoundSidecars> {
   if (fetched.kind === 'answered' && isMap(fetched.body) && 'flyball' in fetched.body) {
     const tooOld = describeTooOld(fetched.body);
     if (tooOld !== undefined) return none(`the sidecar at ${base.origin} ${tooOld}`);
-    return { kind: 'found', bases: [base], leave: () => Promise.resolve() };
+    return { kind: 'found', sidecars: [{ base }], leave: () => Promise.resolve() };
   }
   if (isForeign(fetched)) return none(`the sidecar at ${base.origin} ${OTHER_ACCOUNT}`);
   return fetched.kind === 'rejected' && fetched.status === 401

@@ -52,6 +52,7 @@ import { openSavedLimits } from '../state/usage/saved-limits.ts';
 import type { OwnApprovals } from '../steps/approvals/open-approvals.ts';
 import { mergeNotes } from '../steps/notes/note-record.ts';
 import { RecordStore } from '../steps/record-store.ts';
+import type { SendWholeRequest } from '../transport/http1/local-transfer.ts';
 import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../upstream/upstream-table.ts';
 import { toPortAccess } from './allowed-accounts.ts';
 import { createGate } from './create-gate.ts';
@@ -73,6 +74,8 @@ export type Sidecar = {
   readonly upstreams: UpstreamTable['upstreams'];
   readonly state: State;
   readonly requestPath: RequestPath;
+  /** Sends a request from this process to `port`, without a socket. */
+  readonly send: SendWholeRequest;
   readonly userTokens: SidecarTokens;
   readonly recordCapacityDenial: RecordCapacityDenial;
   readonly metrics: Pick<Metrics, 'gatewayAuthFailures' | 'tableFull'>;
@@ -264,6 +267,7 @@ async function start(
     upstreams,
     state,
     requestPath: proxy.requestPath,
+    send: proxy.connectLocally(),
     userTokens,
     recordCapacityDenial: shared.recordCapacityDenial,
     metrics,

@@ -15,6 +15,7 @@ import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { OfferCache } from '../../steps/model-tools/offer-cache.ts';
 import { ToolCatalog } from '../../steps/model-tools/tool-catalog.ts';
 import { HttpServer } from '../../transport/http1/http-server.ts';
+import type { SendWholeRequest } from '../../transport/http1/local-transfer.ts';
 import type { OpenSocket } from '../../transport/http1/socket-reads.ts';
 import { AbandonedCalls } from './abandoned-calls.ts';
 import { BackgroundJobs } from './background-jobs.ts';
@@ -179,6 +180,11 @@ export class HttpProxy {
    */
   accept(open: OpenSocket, frontEnd?: ForwardFrontEnd): void {
     this.#server.accept(open, frontEnd === undefined ? this.#router : this.#router.through(frontEnd));
+  }
+
+  /** Returns a function through which this process calls the port without a socket. */
+  connectLocally(): SendWholeRequest {
+    return this.#server.connectLocally({ onRequest: (messages) => this.#router.serveLocal(messages) });
   }
 
   /**

@@ -163,6 +163,11 @@ export class RequestRouter implements RequestHandler {
     this.#receive(undefined, messages);
   }
 
+  /** Serves a request of this process, which runs under the owner's account. */
+  serveLocal(messages: Messages): void {
+    this.#receive(undefined, messages);
+  }
+
   /** Ends the tasks that were started with a credential that is now revoked. */
   endRevokedTasks(): void {
     this.#options.tasks.interrupt(() => undefined);

@@ -2,11 +2,12 @@
 // once every sidecar allows it.
 
 import type { Readable, Writable } from 'node:stream';
-import { setTimeout as pause } from 'node:timers/promises';
 import { BoundedMap } from '../../../core/common/bounded-map.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { Reason } from '../../../core/denial/denial.ts';
 import { toCause, toMessage } from '../../../core/denial/message.ts';
+import { createClock } from '../../../lib/runtime/clock.ts';
+import { within } from '../../../lib/runtime/wait.ts';
 import { readJson } from '../../protocol/http/json-body.ts';
 import { exactKeyOf, type RpcId, readIds, roundedKeyOf } from '../../protocol/http/json-rpc.ts';
 import { type JsonObject, parseJson } from '../../protocol/json/json.ts';
@@ -15,6 +16,7 @@ import { saysUnrun } from '../../protocol/response/unrun-requests.ts';
 import { isServerFailure } from '../../steps/adaptive/rpc-failure.ts';
 import { isFree, type McpMessage, readMcp } from '../message.ts';
 import { acceptsToolResult, DENIED, MCP_UNRUN_CODES, toErrorResult, toMcpDenial } from '../own-responses.ts';
+import { toEnvelope } from './envelope.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
 import {
   type MessageDecision,
@@ -26,7 +28,7 @@ import {
 /** A longer line is dropped. */
 const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
 
-/** Maximum open calls. Each has its own connection to the sidecar. */
+/** Maximum open calls. Each has its own connection to a sidecar in another process. */
 const MAX_OPEN = 512;
 
 /**
@@ -80,6 +82,7 @@ type RequestLine = {
 
 export class Relay {
   readonly #parts: RelayParts;
+  readonly #clock = createClock();
   readonly #open = new Set<OpenLine>();
   /** The lines of the latest cancelled requests, keyed by `roundedKeyOf`. Most never get a response. */
   readonly #cancelled = new BoundedMap<OpenLine>(MAX_OPEN);
@@ -139,7 +142,7 @@ export class Relay {
     if (this.#open.size >= MAX_OPEN) return this.#reject(requestLine, tooManyCalls());
     const deciding = this.#decide(line, requestLine).finally(() => this.#deciding.delete(deciding));
     this.#deciding.add(deciding);
-    await Promise.race([deciding, pause(IN_ORDER_MS / this.#deciding.size, undefined, { ref: false })]);
+    await within(this.#clock, IN_ORDER_MS / this.#deciding.size, deciding);
   }
 
   async #decide(line: Buffer, requestLine: RequestLine): Promise<void> {
@@ -216,8 +219,9 @@ export class Relay {
 
   async #fromServer(line: Buffer): Promise<void> {
     const { client, sidecars } = this.#parts;
-    // The server numbers its own requests independently, so only responses are matched with the client's ids.
-    const responses = messagesIn(line, parseJson(line)).filter((message) => !isRequest(message));
+    const envelopes = responsesIn(toEnvelope(line));
+    // Only the text of an error tells whether the server is failing.
+    const responses = envelopes.some(reportsError) ? responsesIn(line) : envelopes;
     for (const response of responses) {
       const { id } = response;
       const isCertain = this.#pendingIds?.delete(roundedKeyOf(id)) === true;
@@ -285,7 +289,8 @@ export class Relay {
     if (this.#open.size === 0) this.#warned.clear();
     if (unrun.length + failed.length > 0)
       await Promise.all(allowed.map((decision) => decision.end(unrun, failed)));
-    ending.abort();
+    // Without a reason, Node would create an error with a stack trace for every call.
+    ending.abort('ended');
   }
 }
 
@@ -296,6 +301,15 @@ function messagesIn(line: Buffer, value: unknown): IdentifiedMessage[] {
     const id = ids[at];
     return isMap(message) && id !== undefined ? [{ ...message, id }] : [];
   });
+}
+
+/** The server numbers its own requests independently, so only responses are matched with the client's ids. */
+function responsesIn(line: Buffer): IdentifiedMessage[] {
+  return messagesIn(line, parseJson(line)).filter((message) => !isRequest(message));
+}
+
+function reportsError({ error, result }: JsonObject): boolean {
+  return error !== undefined || (isMap(result) && result.isError === true);
 }
 
 function isRequest({ method }: IdentifiedMessage): boolean {

@@ -1,15 +1,19 @@
 // Sends the messages of a stdio server to a sidecar for a decision. The server side is
 // sidecar/mcp/stdio-route.ts.
 
-import { type IncomingMessage, request } from 'node:http';
-import { buffer } from 'node:stream/consumers';
 import { isMap } from '../../../core/common/plain-value.ts';
 import { denyAtCapacity } from '../../../core/denial/capacity.ts';
 import { type Denial, REASONS } from '../../../core/denial/denial.ts';
 import { NOT_EXECUTED } from '../../../core/denial/message.ts';
+import { MAX_HEAD_BYTES } from '../../../lib/runtime/head-size.ts';
 import { randomJitter, UNRECORDED } from '../../call/denials.ts';
 import { INTERNAL_ERROR, type RpcId } from '../../protocol/http/json-rpc.ts';
 import { parseJson } from '../../protocol/json/json.ts';
+import { NO_BYTES } from '../../transport/http1/body-piece.ts';
+import { ConnectionPool } from '../../transport/http1/connection-pool.ts';
+import { fieldValue, NO_FIELDS } from '../../transport/http1/fields.ts';
+import type { ResponseHead } from '../../transport/http1/head.ts';
+import type { SendWholeRequest } from '../../transport/http1/local-transfer.ts';
 import { DENIED } from '../own-responses.ts';
 import { CANCELLED, ENDED } from './cancellation.ts';
 import { toDenialReport } from './denial-report.ts';
@@ -62,22 +66,28 @@ function readUnavailable(object: unknown, text: string): MessageRejection | unde
   return { kind: 'denied', denial, decisionId: String(object.decisionId) };
 }
 
+type SidecarResponse = ResponseHead & { readonly body: Buffer };
+
 export class SidecarClient {
-  readonly #url: URL;
+  readonly #origin: string;
+  readonly #path: string;
+  readonly #send: SendWholeRequest;
   #unreported = 0;
   #reporting: Promise<unknown> = Promise.resolve();
 
-  /** `base` is the sidecar's URL. Its path may name an agent. */
-  constructor(base: URL, server: string) {
-    this.#url = new URL(`${base.pathname.replace(/\/+$/, '')}/v1/mcp/${server}/`, base);
+  /** `base` is the sidecar's URL. Its path may name an agent. Pass `send` if the sidecar runs in this process. */
+  constructor(base: URL, server: string, send = connectTo(base)) {
+    this.#origin = base.origin;
+    this.#path = `${base.pathname.replace(/\/+$/, '')}/v1/mcp/${server}/`;
+    this.#send = send;
   }
 
   /** Decides a message of the client. Its calls count as running until `ended` aborts. Never rejects. */
   async decide(message: Buffer, ended: AbortSignal): Promise<MessageDecision> {
     try {
-      const response = await this.#post('request', message, ended);
-      if (response.statusCode === 202) {
-        const route = `response/${response.headers['reservation-id']}`;
+      const { status, fields, body } = await this.#post('request', message, ended);
+      if (status === 202) {
+        const route = `response/${fieldValue(fields, 'reservation-id')}`;
         return {
           kind: 'allowed',
           end: (unrun, failed) => this.#pass(route, toErrors(unrun, failed)),
@@ -85,8 +95,7 @@ export class SidecarClient {
           release: () => this.#pass(route, ENDED),
         };
       }
-      const body = await buffer(response);
-      if (response.statusCode === 200) return { kind: 'answered', response: body };
+      if (status === 200) return { kind: 'answered', response: body };
       const problem = parseJson(body);
       if (isMap(problem) && typeof problem.detail === 'string')
         return (
@@ -96,7 +105,7 @@ export class SidecarClient {
       if (OUT_OF_SOCKETS.has((error as NodeJS.ErrnoException).code)) return tooManyCalls();
       // Any other error is handled below, in the same way as a response that does not come from a sidecar.
     }
-    const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report the problem.`;
+    const problem = `The flyball sidecar at ${this.#origin} is unavailable. The call was not executed. Stop and report the problem.`;
     return { kind: 'failed', problem };
   }
 
@@ -125,31 +134,54 @@ export class SidecarClient {
 
   async #pass(route: string, message: Buffer): Promise<Buffer> {
     try {
-      const response = await this.#post(route, message, undefined);
-      const body = await buffer(response);
-      return response.statusCode === 200 ? body : message;
+      const { status, body } = await this.#post(route, message, undefined);
+      return status === 200 ? body : message;
     } catch {
       return message;
     }
   }
 
-  #post(route: string, body: Buffer, signal: AbortSignal | undefined): Promise<IncomingMessage> {
+  /** Resolves at the end of the response, or at the head of a 202, which stays open until `signal` aborts. */
+  #post(route: string, body: Buffer, signal: AbortSignal | undefined): Promise<SidecarResponse> {
     return new Promise((resolve, reject) => {
-      // Do not use an HTTP agent. The arguments must not reach a proxy configured in the environment, and the
-      // connection must end with the call.
-      const sent = request(
-        new URL(route, this.#url),
-        { method: 'POST', agent: false, signal },
-        (response) => {
-          clearTimeout(timer);
-          resolve(response);
+      signal?.throwIfAborted();
+      const target = this.#path + route;
+      const request = {
+        method: 'POST',
+        target,
+        fields: NO_FIELDS,
+        body,
+        headMs: TIMEOUT_MS,
+        idleTimeoutMs: Infinity,
+      };
+      const pieces: Buffer[] = [];
+      let head: ResponseHead;
+      const transfer = this.#send(request, {
+        onSent: () => undefined,
+        onHead: (given) => {
+          head = given;
+          if (head.status === 202) resolve({ ...head, body: NO_BYTES });
         },
-      );
-      const timer = setTimeout(() => sent.destroy(), TIMEOUT_MS).unref();
-      sent.on('error', reject).on('close', () => clearTimeout(timer));
-      sent.end(body);
+        onData: (data) => pieces.push(data),
+        onEnd: (data) => resolve({ ...head, body: Buffer.concat([...pieces, data]) }),
+        onError: reject,
+      });
+      signal?.addEventListener('abort', () => {
+        transfer.abort();
+        reject(signal.reason);
+      });
     });
   }
+}
+
+/**
+ * Connects directly, because the arguments must not reach a proxy that is configured in the environment. No connection
+ * is reused: a sidecar recognizes the retry of a denied call by the closed connection of that call.
+ */
+function connectTo(base: URL): SendWholeRequest {
+  const options = { ca: undefined, connectMs: TIMEOUT_MS, maxAgeMs: 0, maxHeadBytes: MAX_HEAD_BYTES };
+  const pool = new ConnectionPool(base, options);
+  return (request, handler) => pool.dispatch(request, handler);
 }
 
 /** Builds minimal errors for these ids, because the server's own errors may be long and may quote arguments. */

@@ -111,7 +111,8 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
       const { socket } = connection;
       // Check only now whether the whole request was sent, because TLS reports a completed write one event loop turn
       // late.
-      if (socket.writable && socket.writableLength === 0) this.#idle.push(connection);
+      if (socket.writable && socket.writableLength === 0 && connection.deadlineMs > uptimeMs())
+        this.#idle.push(connection);
       else socket.destroy();
     }
   }

@@ -3,6 +3,7 @@
 import { createServer, type Server } from 'node:net';
 import { listen } from '../../../lib/runtime/listen.ts';
 import { ConnectionSet } from './connection-set.ts';
+import { LocalTransfer, type SendWholeRequest } from './local-transfer.ts';
 import type { RequestHandler, ServerBounds } from './request-handler.ts';
 import { ServerConnection } from './server-connection.ts';
 import { type OpenSocket, takeOver } from './socket-reads.ts';
@@ -25,6 +26,11 @@ export class HttpServer {
   accept(open: OpenSocket, handler: RequestHandler): void {
     this.#count += 1;
     this.#connections.add(new ServerConnection(open, this.#count, handler, this.#bounds));
+  }
+
+  /** Returns a function that passes requests from this process to `handler`. */
+  connectLocally(handler: Pick<RequestHandler, 'onRequest'>): SendWholeRequest {
+    return (request, response) => new LocalTransfer(++this.#count, response).send(request, handler);
   }
 
   /** True from `listen` until `close`. */

@@ -247,7 +247,6 @@ const OWN_CLIENTS: Readonly<Record<string, string>> = {
   'lib/runtime/outbound/tunnel.ts': 'the outbound client',
   'operator/etcd-member/prepare-member.ts': "the other members of Flyball's etcd, with its own CA",
   'operator/kube/api/shared-kube-config.ts': 'the API server, with the CA of the kubeconfig',
-  'sidecar/mcp/stdio/sidecar-client.ts': 'the sidecar on this machine',
   'sidecar/upstream/proxy-dispatcher.ts': 'model calls behind a proxy, under the same egress',
 };
 

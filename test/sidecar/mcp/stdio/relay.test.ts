@@ -38,14 +38,18 @@ class RecordingPeer {
   }
 }
 
-async function start(
+async function startRelay(
+  isLocal: boolean,
   policies: string,
-  options: Pick<GovernedOptions, 'provider'> = {},
+  options: Pick<GovernedOptions, 'provider' | 'settings'> = {},
   later: readonly string[] = [],
 ) {
   const governed = await startGoverned({ policies, ...options });
   const [client, server] = [new RecordingPeer(), new RecordingPeer()];
-  const sidecars = [governed.url, ...later].map((url) => new SidecarClient(new URL(url), 'office'));
+  const sidecars = [
+    new SidecarClient(new URL(governed.url), 'office', isLocal ? governed.sidecar.send : undefined),
+    ...later.map((url) => new SidecarClient(new URL(url), 'office')),
+  ];
   const ended = new Relay({ client, server, sidecars, warn: () => undefined }).run();
   onTestFinished(async () => {
     server.from.end();
@@ -58,7 +62,12 @@ async function start(
 const cancel = (requestId: number): string =>
   JSON.stringify({ jsonrpc: '2.0', method: 'notifications/cancelled', params: { requestId } });
 
-describe('the stdio relay', () => {
+describe.each([
+  ['in another process', false],
+  ['in its own process', true],
+])('the stdio relay with a sidecar %s', (_, isLocal) => {
+  const start = startRelay.bind(undefined, isLocal);
+
   it('forwards allowed messages byte for byte', async () => {
     const { client, server } = await start(MAIL_POLICY);
     const asked = [
@@ -136,21 +145,16 @@ describe('the stdio relay', () => {
     expect(await server.received('ping')).toBe(`${hidden.replaceAll('\r', ' ')}\n`);
   });
 
+  it('denies a call that is larger than a body may be', async () => {
+    const { client } = await start(MAIL_POLICY, { settings: { maxBody: 100_000 } });
+    client.say(toolCall('search', { text: 'a'.repeat(200_000) }));
+    expect(JSON.parse(await client.received('\n'))).toMatchObject({ id: 1, result: { isError: true } });
+  });
+
   it("also matches a tool by its server's name", async () => {
     const { client, server } = await start(`${ONE_SLOT}  allowedTools: ["mcp__office__s*"]\n`);
     server.say(rpcResult({ tools: [{ name: 'search' }, { name: 'deploy' }] }));
     expect(await client.received('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
-  });
-
-  it('echoes each request id exactly, with and without a sidecar', async () => {
-    const { governed, client } = await start(MAIL_POLICY);
-    const batch = `[${ODD_IDS.map((id) => withId(toolCall('delete_file'), id))}]`;
-    client.say(batch);
-    await client.received('\n');
-    await governed.sidecar.close();
-    client.say(batch);
-    const ids = (await client.received('unavailable')).matchAll(/"id":(.+?),"result"/g);
-    expect(Array.from(ids, ([, id]) => id)).toEqual([...ODD_IDS, ...ODD_IDS]);
   });
 
   it('distinguishes large ids, and frees a slot if the server rounds one', async () => {
@@ -163,27 +167,6 @@ describe('the stdio relay', () => {
     expect(await server.received('"name":"kept"')).not.toContain('"name":"cancelled"');
     server.say(rpcResult({ content: [] }, Number(kept)));
     await untilNothingOpen(governed);
-  });
-
-  it('denies calls once the sidecar is unreachable', async () => {
-    const { governed, client, server } = await start(MAIL_POLICY);
-    await governed.sidecar.close();
-    client.say(toolCall('search'), rpc('ping'));
-    expect(JSON.parse(await client.received('unavailable'))).toMatchObject({
-      id: 1,
-      result: { isError: true },
-    });
-    expect(await server.received('ping')).not.toContain('search');
-  });
-
-  it('denies a task request with an error once the sidecar is unreachable', async () => {
-    const { governed, client } = await start(MAIL_POLICY);
-    await governed.sidecar.close();
-    client.say(rpc('tools/call', { name: 'search', task: {} }));
-    expect(JSON.parse(await client.received('unavailable'))).toMatchObject({
-      id: 1,
-      error: { code: 42_901 },
-    });
   });
 
   it('refunds a call that the server did not run, unless another request had the same id', async () => {
@@ -231,5 +214,39 @@ describe('the stdio relay', () => {
     await new Promise((resolve) => server.to.on('end', resolve));
     await untilNothingOpen(governed);
     expect(await readMetric(governed, 'flyball_calls_total')).toBeGreaterThan(450);
+  });
+});
+
+describe('the stdio relay with a sidecar that stops', () => {
+  it('echoes each request id exactly, with and without a sidecar', async () => {
+    const { governed, client } = await startRelay(false, MAIL_POLICY);
+    const batch = `[${ODD_IDS.map((id) => withId(toolCall('delete_file'), id))}]`;
+    client.say(batch);
+    await client.received('\n');
+    await governed.sidecar.close();
+    client.say(batch);
+    const ids = (await client.received('unavailable')).matchAll(/"id":(.+?),"result"/g);
+    expect(Array.from(ids, ([, id]) => id)).toEqual([...ODD_IDS, ...ODD_IDS]);
+  });
+
+  it('denies calls once the sidecar is unreachable', async () => {
+    const { governed, client, server } = await startRelay(false, MAIL_POLICY);
+    await governed.sidecar.close();
+    client.say(toolCall('search'), rpc('ping'));
+    expect(JSON.parse(await client.received('unavailable'))).toMatchObject({
+      id: 1,
+      result: { isError: true },
+    });
+    expect(await server.received('ping')).not.toContain('search');
+  });
+
+  it('denies a task request with an error once the sidecar is unreachable', async () => {
+    const { governed, client } = await startRelay(false, MAIL_POLICY);
+    await governed.sidecar.close();
+    client.say(rpc('tools/call', { name: 'search', task: {} }));
+    expect(JSON.parse(await client.received('unavailable'))).toMatchObject({
+      id: 1,
+      error: { code: 42_901 },
+    });
   });
 });
