@@ -22,9 +22,9 @@ export async function findInLogs(files: readonly string[], id?: string): Promise
   if (id !== undefined) return readLogFile(files, id);
   let last: LogEntry | undefined;
   for (const file of files)
-    for await (const line of readLogLines(file))
-      if (line.event === 'decision' && isDenialLine(line))
-        last = later(last, { decision: line, settle: undefined });
+    for await (const lines of readLogLines(file))
+      for (const decision of lines.filter((line) => line.event === 'decision').filter(isDenialLine))
+        last = later(last, { decision, settle: undefined });
   return last;
 }
 

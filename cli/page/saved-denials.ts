@@ -6,7 +6,7 @@ import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activ
 import { isTime, toNameKey } from '../../core/page/viewer-context.ts';
 import { MAX_DECISIONS } from '../../lib/wire/activity-message.ts';
 import { readLogLines } from '../../sidecar/observe/records/log-file.ts';
-import { type DecisionLine, isDenialLine } from '../../sidecar/observe/records/log-line.ts';
+import { type DecisionLine, isDenialLine, type LogLine } from '../../sidecar/observe/records/log-line.ts';
 import { subjectOf, toCauseFacts } from '../explain/logged-cause.ts';
 import { savedDecisionFiles } from '../machine/saved-decisions.ts';
 
@@ -34,12 +34,14 @@ export class SavedDenials {
   }
 }
 
+function isLimited(line: LogLine): line is DecisionLine {
+  return line.event === 'decision' && isTime(line.ts) && (isDenialLine(line) || line.heldMs > 0);
+}
+
 async function readAgents(files: readonly string[]): Promise<AgentActivity[]> {
   const lines: DecisionLine[] = [];
   for (const file of files)
-    for await (const line of readLogLines(file))
-      if (line.event === 'decision' && isTime(line.ts) && (isDenialLine(line) || line.heldMs > 0))
-        lines.push(line);
+    for await (const batch of readLogLines(file)) lines.push(...batch.filter(isLimited));
   lines.sort((a, b) => b.ts - a.ts);
   return [...Map.groupBy(lines, ({ tenant, agent }) => toNameKey(tenant, agent)).values()].map((own) => ({
     namespace: own[0]?.tenant ?? '',

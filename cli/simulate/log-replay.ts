@@ -11,7 +11,7 @@ import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts
 import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
 import type { SimulatedUsage } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
-import type { DecisionLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
+import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { createClientHolds, toRepeatable } from './client-holds.ts';
@@ -93,14 +93,15 @@ export async function replayLogs(
     if (line.priceGuessed) counts.priceGuessed += 1;
     order.ended(line.id, atMs, toUsage(line));
   };
-  for await (const line of mergeLogFiles(paths, broken)) {
+  const read = (line: LogLine): void => {
     const atMs = Math.floor(line.ts);
     if (!hasTime(line)) broken();
     else if (line.event === 'settle') ended(line, atMs);
     else if (!CALL_KINDS.includes(line.kind)) broken();
     else if (line.outcome === 'deny' || line.outcome === 'aborted') counts.neverSent += 1;
     else order.allowed(line.id, toCall(line), atMs, toAmount(line.heldMs + line.askedMs, 0));
-  }
+  };
+  for await (const lines of mergeLogFiles(paths, broken)) lines.forEach(read);
   order.finish();
   return player?.finish();
 }

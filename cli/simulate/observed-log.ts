@@ -33,7 +33,7 @@ export function hasTime({ ts }: LogLine): boolean {
 }
 
 /** Reads the entire log in bounded memory. */
-export async function observeLog(lines: AsyncIterable<LogLine>): Promise<ObservedLog> {
+export async function observeLog(batches: AsyncIterable<readonly LogLine[]>): Promise<ObservedLog> {
   const profiles = new Map<string, UsageProfile>();
   const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0 };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {
@@ -46,14 +46,15 @@ export async function observeLog(lines: AsyncIterable<LogLine>): Promise<Observe
     profiles.set(tenant, profile);
     profile.add(joined);
   });
-  for await (const line of lines) {
-    if (!hasTime(line)) continue;
+  const read = (line: LogLine): void => {
+    if (!hasTime(line)) return;
     if (log.firstMs === 0) log.firstMs = line.ts;
     log.lastMs = Math.max(log.lastMs, line.ts);
     if (line.event === 'settle') join.ended(line.id, toUsage(line));
     else if (isAllowed(line)) join.started(line.id, toCall(line));
     else if (isDenied(line)) log.denied += 1;
-  }
+  };
+  for await (const lines of batches) lines.forEach(read);
   join.finish();
   for (const profile of profiles.values()) profile.finish();
   return log;

@@ -1,6 +1,6 @@
 // Reads decision log files. It either finds one decision, for `flyball explain ID --from FILE`, or yields all lines. A
-// file may be huge and still growing. Any other output mixed into it is skipped. Only one block and one line are in
-// memory at a time.
+// file may be huge and still growing. Any other output mixed into it is skipped. Only one block and its lines are
+// in memory at a time.
 
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -42,22 +42,26 @@ export async function readLogFile(
 }
 
 async function* linesOfAll(paths: readonly string[], text: string): AsyncGenerator<string> {
-  for (const path of paths) yield* linesWith(path, text);
+  for (const path of paths) for await (const lines of linesWith(path, text)) yield* lines;
 }
 
 /** Matches the start of a decision log line, even if its `event` field was modified. */
 const LINE_START = /"event\\?"\s*:\s*\\?"(?:decision|settle)\\?"|"id"\s*:\s*"[0-9A-Z]{26}"\s*,\s*"ts"/;
 
 /**
- * Yields every decision log line of a file, in order. `broken` is called for each line that starts like a log line but
- * cannot be parsed.
+ * Yields every decision log line of a file, in order. They come in batches, none of them empty, because awaiting a line
+ * costs as much as parsing it. `broken` is called for each line that starts like a log line but cannot be parsed.
  * @throws Problem from `readLogBlocks` if the file cannot be read or decompressed.
  */
-export async function* readLogLines(path: string, broken?: () => void): AsyncGenerator<LogLine> {
-  for await (const line of linesWith(path, '"event')) {
-    const parsed = parseRecord(line);
-    if (parsed !== undefined) yield parsed;
-    else if (LINE_START.test(line)) broken?.();
+export async function* readLogLines(path: string, broken?: () => void): AsyncGenerator<readonly LogLine[]> {
+  for await (const lines of linesWith(path, '"event')) {
+    const batch: LogLine[] = [];
+    for (const line of lines) {
+      const parsed = parseRecord(line);
+      if (parsed !== undefined) batch.push(parsed);
+      else if (LINE_START.test(line)) broken?.();
+    }
+    if (batch.length > 0) yield batch;
   }
 }
 
@@ -70,20 +74,19 @@ function parseRecord(line: string): LogLine | undefined {
     .find((inner) => inner !== undefined);
 }
 
-/** Yields the lines that contain `text`, without their line breaks. */
-async function* linesWith(path: string, text: string): AsyncGenerator<string> {
-  const needle = Buffer.from(text);
+/** Yields the lines of each block that contain `text`, without their line breaks. */
+async function* linesWith(path: string, text: string): AsyncGenerator<string[]> {
   /** The unfinished line at the end of the previous block. Undefined while an overlong line is skipped. */
   let rest: Buffer | undefined = Buffer.alloc(0);
   for await (const block of readLogBlocks(path)) {
     const data: Buffer = rest === undefined ? afterLineBreak(block) : Buffer.concat([rest, block]);
     const lastBreak = data.lastIndexOf(LINE_BREAK);
-    yield* matches(data.subarray(0, lastBreak + 1), needle);
+    yield matches(data.subarray(0, lastBreak + 1), text);
     const unfinished: Buffer = data.subarray(lastBreak + 1);
     const skips: boolean = unfinished.length > MAX_LINE_BYTES || (rest === undefined && data.length === 0);
     rest = skips ? undefined : unfinished;
   }
-  if (rest !== undefined) yield* matches(rest, needle);
+  if (rest !== undefined) yield matches(rest, text);
 }
 
 function afterLineBreak(block: Buffer): Buffer {
@@ -91,13 +94,15 @@ function afterLineBreak(block: Buffer): Buffer {
   return at === -1 ? block.subarray(block.length) : block.subarray(at + 1);
 }
 
-function* matches(lines: Buffer, needle: Buffer): Generator<string> {
-  let from = 0;
-  for (let at = lines.indexOf(needle); at !== -1; at = lines.indexOf(needle, from)) {
-    const start = lines.lastIndexOf(LINE_BREAK, at) + 1;
-    const lineBreak = lines.indexOf(LINE_BREAK, at);
+function matches(lines: Buffer, text: string): string[] {
+  const found: string[] = [];
+  if (!lines.includes(text)) return found;
+  for (let start = 0; start < lines.length;) {
+    const lineBreak = lines.indexOf(LINE_BREAK, start);
     const end = lineBreak === -1 ? lines.length : lineBreak;
-    if (end - start <= MAX_LINE_BYTES) yield lines.toString('utf8', start, end);
-    from = end;
+    const line = end - start <= MAX_LINE_BYTES ? lines.toString('utf8', start, end) : '';
+    if (line.includes(text)) found.push(line);
+    start = end + 1;
   }
+  return found;
 }

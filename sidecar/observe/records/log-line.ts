@@ -196,105 +196,146 @@ export function isDenialLine(line: DecisionLine): boolean {
 /** Maximum string length that the parser keeps. Flyball never writes longer strings. */
 const MAX_TEXT = 256;
 
-type FieldType = 'string' | 'number' | 'boolean';
+/** Returns the value to keep, or undefined if the given one is invalid. */
+type Reader = (given: unknown) => unknown;
 
-const CAUSE_FIELDS = ['burst', 'ahead', 'debt', 'reserved', 'extra'] as const;
+type Field = { readonly read: Reader; readonly isRequired: boolean };
 
-const LIMIT_FIELDS: Readonly<Record<Exclude<keyof LimitLine, (typeof CAUSE_FIELDS)[number]>, FieldType>> = {
-  revision: 'number',
-  namespace: 'string',
-  policy: 'string',
-  limit: 'string',
-  unit: 'string',
-  per: 'string',
-  quota: 'number',
-  windowSeconds: 'number',
-  period: 'string',
-  remaining: 'number',
-  requested: 'number',
-};
+type RequiredKey<T> = { [Key in keyof T]-?: object extends Pick<T, Key> ? never : Key }[keyof T];
 
-const DECISION_FIELDS: Readonly<
-  Record<
-    Exclude<
-      keyof DecisionLine,
-      | 'limits'
-      | 'keys'
-      | 'fromModel'
-      | 'detail'
-      | 'route'
-      | 'host'
-      | 'priorities'
-      | 'modelChange'
-      | 'budgetNote'
-      | 'priceGuessed'
-      | 'subscription'
-    >,
-    FieldType
-  >
-> = {
-  event: 'string',
-  id: 'string',
-  ts: 'number',
-  revision: 'number',
-  outcome: 'string',
-  class: 'string',
-  reason: 'string',
-  policy: 'string',
-  tenant: 'string',
-  agent: 'string',
-  user: 'string',
-  userVerified: 'boolean',
-  session: 'string',
-  pod: 'string',
-  kind: 'string',
-  upstream: 'string',
-  model: 'string',
-  tool: 'string',
-  waitMs: 'number',
-  heldMs: 'number',
-  askedMs: 'number',
-  outputCap: 'number',
-};
+/**
+ * Returns a reader of objects, which cleans them in place: copying them would take longer than parsing. It deletes
+ * unknown and invalid fields, and rejects the object if a required one is then missing.
+ */
+function objectOf<T>(
+  required: Readonly<Record<RequiredKey<T>, Reader>>,
+  optional: Readonly<Record<Exclude<keyof T, RequiredKey<T>>, Reader>>,
+): (raw: unknown) => T | undefined {
+  const entries = Object.entries<Reader>({ ...required, ...optional });
+  const fields = new Map(entries.map(([name, read]) => [name, { read, isRequired: name in required }]));
+  const requiredCount = Object.keys(required).length;
+  // The readers check each field's type. Enumeration values are accepted as written.
+  return (raw) => (isMap(raw) && clean(raw, fields) === requiredCount ? (raw as T) : undefined);
+}
 
-const NOTE_FIELDS: Readonly<Record<keyof BudgetNote, FieldType>> = {
-  outcome: 'string',
-  policy: 'string',
-  limit: 'string',
-  isSigned: 'boolean',
-};
+/** Replaces or deletes each field of the object, and returns how many required fields remain. */
+function clean(object: Record<string, unknown>, fields: ReadonlyMap<string, Field>): number {
+  let found = 0;
+  for (const name in object) {
+    const field = fields.get(name);
+    const given = object[name];
+    const value = field?.read(given);
+    if (value === undefined) delete object[name];
+    else if (value !== given) object[name] = value;
+    if (value !== undefined && field?.isRequired) found += 1;
+  }
+  return found;
+}
 
-const CHANGE_FIELDS: Readonly<Record<Exclude<keyof ModelChange, 'spentPercent'>, FieldType>> = {
-  from: 'string',
-  to: 'string',
-  policy: 'string',
-  limit: 'string',
-  fromSpentPercent: 'number',
-  isShadow: 'boolean',
-};
+const string: Reader = (given) => (typeof given === 'string' ? toPrintable(given, MAX_TEXT) : undefined);
+const number: Reader = (given) => (typeof given === 'number' && given !== Infinity ? given : undefined);
+const boolean: Reader = (given) => (typeof given === 'boolean' ? given : undefined);
+const flag: Reader = (given) => (given === true ? given : undefined);
+const priority: Reader = (given) => (isPriority(given) ? given : undefined);
+const decisionId: Reader = (given) => (typeof given === 'string' && isDecisionId(given) ? given : undefined);
 
-const SETTLE_FIELDS: Readonly<
-  Record<
-    Exclude<keyof SettleLine, 'priceGuessed' | 'costUnknown' | 'free' | 'subscription' | 'host'>,
-    FieldType
-  >
-> = {
-  event: 'string',
-  id: 'string',
-  ts: 'number',
-  outcome: 'string',
-  status: 'number',
-  reason: 'string',
-  inputTokens: 'number',
-  cacheReadTokens: 'number',
-  cacheWriteTokens: 'number',
-  outputTokens: 'number',
-  costMicros: 'number',
-  estimated: 'boolean',
-  cut: 'boolean',
-  durationMs: 'number',
-  origin: 'string',
-};
+const readLimit = objectOf<LimitLine>(
+  {
+    revision: number,
+    namespace: string,
+    policy: string,
+    limit: string,
+    unit: string,
+    per: string,
+    quota: number,
+    windowSeconds: number,
+    period: string,
+    remaining: number,
+    requested: number,
+  },
+  { burst: number, ahead: number, debt: number, reserved: number, extra: number },
+);
+
+const readDecision = objectOf<DecisionLine>(
+  {
+    event: string,
+    id: decisionId,
+    ts: number,
+    revision: number,
+    outcome: string,
+    class: string,
+    reason: string,
+    policy: string,
+    tenant: string,
+    agent: string,
+    user: string,
+    userVerified: boolean,
+    session: string,
+    pod: string,
+    kind: string,
+    upstream: string,
+    model: string,
+    tool: string,
+    waitMs: number,
+    heldMs: number,
+    askedMs: number,
+    outputCap: number,
+    limits: (given) => (Array.isArray(given) && given.every(readLimit) ? given : undefined),
+  },
+  {
+    detail: string,
+    route: string,
+    host: string,
+    keys: readKeys,
+    fromModel: flag,
+    modelChange: objectOf<ModelChange>(
+      {
+        from: string,
+        to: string,
+        policy: string,
+        limit: string,
+        fromSpentPercent: number,
+        isShadow: boolean,
+      },
+      { spentPercent: number },
+    ),
+    budgetNote: objectOf<BudgetNote>(
+      { outcome: string, policy: string, limit: string, isSigned: boolean },
+      {},
+    ),
+    priorities: objectOf<Priorities>({ namespace: priority, cluster: priority }, {}),
+    priceGuessed: flag,
+    subscription: flag,
+  },
+);
+
+const readSettlement = objectOf<SettleLine>(
+  {
+    event: string,
+    id: decisionId,
+    ts: number,
+    outcome: string,
+    status: number,
+    reason: string,
+    inputTokens: number,
+    cacheReadTokens: number,
+    cacheWriteTokens: number,
+    outputTokens: number,
+    costMicros: number,
+    estimated: boolean,
+    cut: boolean,
+    durationMs: number,
+    origin: string,
+  },
+  { host: string, priceGuessed: flag, costUnknown: flag, free: flag, subscription: flag },
+);
+
+function readKeys(raw: unknown): object | undefined {
+  const keys = Object.entries(parseCustomValues(raw) ?? {});
+  return keys.length === 0
+    ? undefined
+    : Object.fromEntries(keys.map(([part, value]) => [part, toPrintable(value, MAX_TEXT)]));
+}
 
 /**
  * Parses a line. It checks every field and makes every string printable, because files get edited, truncated and mixed
@@ -305,85 +346,16 @@ export function parseLogLine(line: string): LogLine | undefined {
   return toLogLine(parseJsonText(line.slice(Math.max(0, line.indexOf('{')))));
 }
 
-/** Like `parseLogLine`, for JSON that has been parsed. */
+/** Like `parseLogLine`, for JSON that has been parsed. It changes `raw`, and may return it. */
 export function toLogLine(raw: unknown): LogLine | undefined {
-  if (!isMap(raw) || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
-  // `pick` checks each field's type. Enumeration values are not validated, and are accepted as written.
-  const line =
-    raw.event === 'settle'
-      ? (pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined)
-      : toDecisionLine(raw);
-  return (
-    line && {
-      ...line,
-      ...pick(raw, { host: 'string' }),
-      ...(raw.priceGuessed === true && { priceGuessed: true }),
-      ...(raw.costUnknown === true && { costUnknown: true }),
-      ...(raw.free === true && { free: true }),
-      ...(raw.subscription === true && { subscription: true }),
-    }
-  );
-}
-
-function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | undefined {
-  if (raw.event !== 'decision' || !Array.isArray(raw.limits)) return undefined;
-  // Lines of earlier versions lack these fields.
-  const decision = pick({ askedMs: 0, outputCap: 0, ...raw }, DECISION_FIELDS);
-  const limits = raw.limits.map(readLimit);
-  if (decision === undefined || limits.includes(undefined)) return undefined;
-  // The cast is safe for the same reason as for a settlement.
-  return {
-    ...decision,
-    ...(raw.fromModel === true && { fromModel: true }),
-    ...(typeof raw.detail === 'string' && { detail: toPrintable(raw.detail, MAX_TEXT) }),
-    ...pick(raw, { route: 'string' }),
-    ...readKeys(raw.keys),
-    ...readPriorities(raw.priorities),
-    ...readModelChange(raw.modelChange),
-    ...readBudgetNote(raw.budgetNote),
-    limits,
-  } as unknown as DecisionLine;
-}
-
-function readLimit(raw: unknown): object | undefined {
   if (!isMap(raw)) return undefined;
-  const limit = pick(raw, LIMIT_FIELDS);
-  return limit && Object.assign(limit, ...CAUSE_FIELDS.map((name) => pick(raw, { [name]: 'number' })));
-}
-
-function readKeys(raw: unknown): Pick<DecisionLine, 'keys'> {
-  const keys = Object.entries(parseCustomValues(raw) ?? {}).map(([part, value]) => [
-    part,
-    toPrintable(value, MAX_TEXT),
-  ]);
-  return keys.length === 0 ? {} : { keys: Object.fromEntries(keys) };
-}
-
-function readPriorities(raw: unknown): Pick<DecisionLine, 'priorities'> {
-  const { namespace, cluster } = isMap(raw) ? raw : {};
-  return isPriority(namespace) && isPriority(cluster) ? { priorities: { namespace, cluster } } : {};
-}
-
-function readModelChange(raw: unknown): { readonly modelChange?: object } {
-  if (!isMap(raw)) return {};
-  const change = pick(raw, CHANGE_FIELDS);
-  return change === undefined ? {} : { modelChange: { ...change, ...pick(raw, { spentPercent: 'number' }) } };
-}
-
-function readBudgetNote(raw: unknown): { readonly budgetNote?: object } {
-  const budgetNote = isMap(raw) ? pick(raw, NOTE_FIELDS) : undefined;
-  return budgetNote === undefined ? {} : { budgetNote };
-}
-
-function pick(
-  raw: Readonly<Record<string, unknown>>,
-  fields: Readonly<Record<string, FieldType>>,
-): object | undefined {
-  const picked: Record<string, unknown> = {};
-  for (const [name, type] of Object.entries(fields)) {
-    const value = raw[name];
-    if (typeof value !== type || value === Number.POSITIVE_INFINITY) return undefined;
-    picked[name] = typeof value === 'string' ? toPrintable(value, MAX_TEXT) : value;
+  const line: Record<string, unknown> = raw;
+  // Lines of earlier versions lack the fields that are set here.
+  if (line.event === 'settle') {
+    line.cut ??= false;
+    return readSettlement(line);
   }
-  return picked;
+  line.askedMs ??= 0;
+  line.outputCap ??= 0;
+  return line.event === 'decision' ? readDecision(line) : undefined;
 }

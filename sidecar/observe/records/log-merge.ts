@@ -4,31 +4,59 @@
 import { readLogLines } from './log-file.ts';
 import type { LogLine } from './log-line.ts';
 
-/** An open log file and its next unmerged line. */
-type Head = { readonly lines: AsyncGenerator<LogLine>; line: LogLine };
+/** An open log file, its current batch, and its next unmerged line, which is at `at` in the batch. */
+type Head = {
+  readonly batches: AsyncGenerator<readonly LogLine[]>;
+  batch: readonly LogLine[];
+  at: number;
+  line: LogLine;
+};
 
 /**
- * Yields the lines of all files in time order; each file must itself be in order. A line that appears in several files,
- * as in overlapping copies, is yielded once. For `broken`, see `readLogLines`.
+ * Yields the lines of all files in time order, in batches; each file must itself be in order. A line that appears in
+ * several files, as in overlapping copies, is yielded once. For `broken`, see `readLogLines`.
  * @throws Problem from `readLogLines` if a file cannot be read or decompressed.
  */
-export async function* mergeLogFiles(paths: readonly string[], broken?: () => void): AsyncGenerator<LogLine> {
+export async function* mergeLogFiles(
+  paths: readonly string[],
+  broken?: () => void,
+): AsyncGenerator<readonly LogLine[]> {
   const heads: Head[] = [];
   const isCopy = createCopyCheck(heads);
   try {
     for (const path of new Set(paths)) {
-      const lines = readLogLines(path, broken);
-      const first = await lines.next();
-      if (first.done !== true) heads.push({ lines, line: first.value });
+      const batches = readLogLines(path, broken);
+      const start = await readBatch(batches);
+      if (start !== undefined) heads.push({ batches, ...start });
     }
-    for (let head = earliestOf(heads); head !== undefined; head = earliestOf(heads)) {
-      if (!isCopy(head)) yield head.line;
-      const next = await head.lines.next();
-      if (next.done === true) heads.splice(heads.indexOf(head), 1);
-      else head.line = next.value;
+    for (let merged: LogLine[] = []; heads.length > 0; merged = []) {
+      const drained = mergeUntilDrained(heads, isCopy, merged);
+      yield merged;
+      const start = await readBatch(drained.batches);
+      if (start === undefined) heads.splice(heads.indexOf(drained), 1);
+      else Object.assign(drained, start);
     }
   } finally {
-    for (const { lines } of heads) await lines.return(undefined);
+    for (const { batches } of heads) await batches.return(undefined);
+  }
+}
+
+/** Returns the start of a file's next batch, or undefined at its end. */
+async function readBatch(batches: Head['batches']): Promise<Omit<Head, 'batches'> | undefined> {
+  const next = await batches.next();
+  const line = next.done === true ? undefined : next.value[0];
+  return line && { batch: next.value, at: 0, line };
+}
+
+/** Appends the earliest lines to `merged` until the batch of one file ends. Returns that file. There must be a file. */
+function mergeUntilDrained(heads: readonly Head[], isCopy: (head: Head) => boolean, merged: LogLine[]): Head {
+  for (;;) {
+    // On a tie, the file that was named first comes first.
+    const head = heads.reduce((earliest, each) => (each.line.ts < earliest.line.ts ? each : earliest));
+    if (!isCopy(head)) merged.push(head.line);
+    const line = head.batch[++head.at];
+    if (line === undefined) return head;
+    head.line = line;
   }
 }
 
@@ -51,11 +79,4 @@ function createCopyCheck(heads: readonly Head[]): (head: Head) => boolean {
     recent.set(key, head);
     return false;
   };
-}
-
-/** The file with the earliest next line. On a tie, the file that was named first. */
-function earliestOf(heads: readonly Head[]): Head | undefined {
-  let earliest = heads[0];
-  for (const head of heads) if (earliest !== undefined && head.line.ts < earliest.line.ts) earliest = head;
-  return earliest;
 }

@@ -60,7 +60,7 @@ export async function readLog(
 ): Promise<{ decisions: DecisionLine[]; ends: Map<string, SettleLine> }> {
   const decisions: DecisionLine[] = [];
   const ends = new Map<string, SettleLine>();
-  for await (const line of readLogLines(path))
+  for (const line of (await Array.fromAsync(readLogLines(path))).flat())
     if (line.event === 'decision') decisions.push(line);
     else ends.set(line.id, line);
   return { decisions, ends };

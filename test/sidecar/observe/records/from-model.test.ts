@@ -29,7 +29,7 @@ describe("a tool call in a model's response", () => {
   });
 
   it('is not used to suggest limits', async () => {
-    expect((await observeLog(Readable.from([decision]))).profiles.size).toBe(0);
+    expect((await observeLog(Readable.from([[decision]]))).profiles.size).toBe(0);
   });
 
   it('has a summary row but is excluded from the call total, with a note', () => {

@@ -32,9 +32,8 @@ function fileOf(content: string | Buffer): string {
 }
 
 async function read(...contents: readonly (string | Buffer)[]): Promise<string[]> {
-  const lines: string[] = [];
-  for await (const line of mergeLogFiles(contents.map(fileOf))) lines.push(JSON.stringify(line));
-  return lines;
+  const batches = await Array.fromAsync(mergeLogFiles(contents.map(fileOf)));
+  return batches.flat().map((line) => JSON.stringify(line));
 }
 
 const CLEAN = await read(LOG);

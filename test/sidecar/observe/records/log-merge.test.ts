@@ -13,12 +13,24 @@ beforeAll(() => {
 afterAll(() => folder.remove());
 
 async function merged(paths: readonly string[]): Promise<string[]> {
-  const ids: string[] = [];
-  for await (const { id, ts } of mergeLogFiles(paths)) ids.push(`${ts} ${id}`);
-  return ids;
+  return (await Array.fromAsync(mergeLogFiles(paths))).flat().map(({ id, ts }) => `${ts} ${id}`);
 }
 
 describe('several decision log files', () => {
+  it('are merged across the blocks in which they are read', async () => {
+    const [format, ids] = [new LogFormat(), createDecisionIds(0, 1)];
+    const all = Array.from({ length: 3_000 }, (_, wallMs) => ({ wallMs, id: ids.next() }));
+    const paths = [0, 1].map((file) => {
+      const own = all.filter(({ wallMs }) => Math.min(1, wallMs % 3) === file);
+      folder.write(
+        `long-${file}`,
+        own.map(({ id, wallMs }) => format.decision(decisionOf(id, { wallMs }))).join('\n'),
+      );
+      return folder.pathOf(`long-${file}`);
+    });
+    expect(await merged(paths)).toEqual(all.map(({ wallMs, id }) => `${wallMs} ${id}`));
+  });
+
   it('are merged by timestamp, with ties ordered by file name', async () => {
     const format = new LogFormat();
     const ids = createDecisionIds(0, 1);
