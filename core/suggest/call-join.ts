@@ -24,6 +24,8 @@ export type JoinBounds = { readonly maxCalls: number; readonly maxMs: number };
 type Pending = {
   readonly id: string;
   readonly joined: { use: ObservedUsage | undefined } & JoinedCall;
+  /** For each of KEY_KINDS, the call's key in `#inProgress`, if it has one. */
+  readonly keys: readonly (string | undefined)[];
   isOver: boolean;
 };
 
@@ -49,8 +51,9 @@ export class CallJoin {
 
   /** Records that a call was allowed. */
   started(id: string, call: ObservedCall): void {
-    const atOnce = KEY_KINDS.map((kind) => (hasKey(kind, call) ? this.#count(keyFor(kind, call), 1) : 0));
-    const pending = { id, joined: { call, use: undefined, atOnce }, isOver: false };
+    const keys = KEY_KINDS.map((kind) => (hasKey(kind, call) ? `${kind}\n${keyOf(kind, call)}` : undefined));
+    const atOnce = keys.map((key) => (key === undefined ? 0 : this.#count(key, 1)));
+    const pending = { id, joined: { call, use: undefined, atOnce }, keys, isOver: false };
     this.#byId.set(id, pending);
     this.#queue.push(pending);
     this.#release(call.atMs - this.#bounds.maxMs);
@@ -90,10 +93,9 @@ export class CallJoin {
   }
 
   #close(pending: Pending): void {
-    const { call } = pending.joined;
     pending.isOver = true;
     this.#byId.delete(pending.id);
-    for (const kind of KEY_KINDS) if (hasKey(kind, call)) this.#count(keyFor(kind, call), -1);
+    for (const key of pending.keys) if (key !== undefined) this.#count(key, -1);
   }
 
   #count(key: string, change: 1 | -1): number {
@@ -102,8 +104,4 @@ export class CallJoin {
     else this.#inProgress.set(key, count);
     return count;
   }
-}
-
-function keyFor(kind: (typeof KEY_KINDS)[number], call: ObservedCall): string {
-  return `${kind}\n${keyOf(kind, call)}`;
 }

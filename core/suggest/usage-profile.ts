@@ -4,14 +4,7 @@
 // missed.
 
 import { CALL_KINDS, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
-import {
-  type CostVector,
-  createCostVector,
-  UNIT_INDEX,
-  type Unit,
-  VECTOR_LENGTH,
-  VECTOR_UNITS,
-} from '../call/unit.ts';
+import { type CostVector, createCostVector, UNIT_INDEX, type Unit, VECTOR_LENGTH } from '../call/unit.ts';
 import { QuantileSketch, type SketchShape } from '../estimate/quantile-sketch.ts';
 import type { JoinedCall } from './call-join.ts';
 import {
@@ -72,6 +65,7 @@ const MAX_AGENTS = 32;
 const OTHERS = '(other agents)';
 const MAX_KEYS_PER_WINDOW = 10_000;
 const MAX_KEYS_COUNTED = 100;
+const SESSION_SERIES = seriesOf('session', SESSION_WINDOW_MS);
 
 class Distribution {
   readonly #sketch = new QuantileSketch(SHAPE);
@@ -98,10 +92,11 @@ class Distribution {
 
 /** The profile of one tenant. */
 export class UsageProfile {
-  readonly #agents = new Map<string, Map<string, Distribution>>();
+  /** Each agent's distributions, by `seriesOf` and then by the index of their unit. */
+  readonly #agents = new Map<string, Map<string, (Distribution | undefined)[]>>();
   readonly #kinds: readonly { readonly kind: KeyKind; readonly windows: readonly WindowSums[] }[];
   readonly #sessions = new WindowSums(SESSION_WINDOW_MS, MAX_KEYS_PER_WINDOW, (use) => {
-    this.#addWindow('session', SESSION_WINDOW_MS, use);
+    this.#addWindow(SESSION_SERIES, use);
     this.#sessionLengths.add(use.key, use.lastMs - use.firstMs);
   });
   readonly #sessionLengths = new Distribution();
@@ -122,8 +117,8 @@ export class UsageProfile {
     this.#kinds = KEY_KINDS.map((kind) => ({
       kind,
       windows: WINDOWS_MS.map((windowMs) => {
-        const take = (use: WindowUsage): void => this.#addWindow(kind, windowMs, use);
-        return new WindowSums(windowMs, MAX_KEYS_PER_WINDOW, take);
+        const series = seriesOf(kind, windowMs);
+        return new WindowSums(windowMs, MAX_KEYS_PER_WINDOW, (use) => this.#addWindow(series, use));
       }),
     }));
   }
@@ -195,25 +190,33 @@ export class UsageProfile {
    */
   mostOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): UsageDistribution | undefined {
     let most: UsageDistribution | undefined;
-    for (const [agentKey, distributions] of this.#agents) {
-      const seen = distributions
-        .get(nameOf(kind, unit, windowMs))
-        ?.seen(agentKey.slice(agentKey.indexOf('\n') + 1));
-      if (seen !== undefined && (most === undefined || seen.p99 > most.p99)) most = seen;
+    for (const [agentKey, distribution] of this.#distributionsOf(kind, unit, windowMs)) {
+      const seen = distribution.seen(agentKey.slice(agentKey.indexOf('\n') + 1));
+      if (most === undefined || seen.p99 > most.p99) most = seen;
     }
     return most;
   }
 
   /** The largest quantile among all agents; 0 if no key of this kind used this unit. */
   quantileOf(kind: KeyKind, unit: Unit, windowMs: WindowMs, share: number): number {
-    const name = nameOf(kind, unit, windowMs);
-    return Math.max(0, ...[...this.#agents.values()].map((seen) => seen.get(name)?.quantile(share) ?? 0));
+    return Math.max(
+      0,
+      ...this.#distributionsOf(kind, unit, windowMs).map(([, each]) => each.quantile(share)),
+    );
   }
 
   /** Whether some agent has several keys of this kind. If not, a limit per key would only repeat the agent's limit. */
   divides(kind: KeyKind): boolean {
-    const name = nameOf(kind, 'Requests', WINDOWS_MS[0]);
-    return [...this.#agents.values()].some((distributions) => (distributions.get(name)?.keys.size ?? 0) > 1);
+    return this.#distributionsOf(kind, 'Requests', WINDOWS_MS[0]).some(([, { keys }]) => keys.size > 1);
+  }
+
+  /** The distribution of each agent that has one, with the agent's key. */
+  #distributionsOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): [string, Distribution][] {
+    if (unit === 'ArgumentSum') return [];
+    return [...this.#agents].flatMap(([agentKey, bySeries]) => {
+      const distribution = bySeries.get(seriesOf(kind, windowMs))?.[UNIT_INDEX[unit]];
+      return distribution === undefined ? [] : [[agentKey, distribution]];
+    });
   }
 
   #countCall(call: ObservedCall, use: ObservedUsage | undefined): void {
@@ -226,15 +229,14 @@ export class UsageProfile {
     if (call.model === UNREADABLE_MODEL) this.#counts[use?.isFree ? 'freeUnreadable' : 'unreadable'] += 1;
   }
 
-  #addWindow(kind: KeyKind, windowMs: WindowMs, { group, key, used }: WindowUsage): void {
-    const distributions = this.#agents.get(group);
-    if (distributions === undefined)
-      throw new Error('found a usage window for an agent that was never added');
-    for (const unit of VECTOR_UNITS) {
-      const amount = used[UNIT_INDEX[unit]] ?? 0;
+  #addWindow(series: string, { group, key, used }: WindowUsage): void {
+    const byUnit = this.#agents.get(group)?.getOrInsert(series, []);
+    if (byUnit === undefined) throw new Error('found a usage window for an agent that was never added');
+    for (let unit = 0; unit < VECTOR_LENGTH; unit++) {
+      const amount = used[unit] ?? 0;
       if (amount === 0) continue;
-      const name = nameOf(kind, unit, windowMs);
-      const distribution = distributions.getOrInsertComputed(name, () => new Distribution());
+      const distribution = byUnit[unit] ?? new Distribution();
+      byUnit[unit] = distribution;
       distribution.add(key, amount);
     }
   }
@@ -251,8 +253,8 @@ function toCost(use: ObservedUsage | undefined): CostVector {
   return cost;
 }
 
-function nameOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): string {
-  return `${kind}/${unit}/${windowMs}`;
+function seriesOf(kind: KeyKind, windowMs: WindowMs): string {
+  return `${kind}/${windowMs}`;
 }
 
 /** One key's usage in one window: sums by unit, and the peak for Concurrency. */
@@ -312,9 +314,8 @@ export class WindowSums {
 }
 
 function addTo(used: CostVector, cost: CostVector): void {
-  for (let unit = 0; unit < used.length; unit++) {
-    const before = used[unit] ?? 0;
-    const amount = cost[unit] ?? 0;
-    used[unit] = unit === UNIT_INDEX.Concurrency ? Math.max(before, amount) : before + amount;
-  }
+  const { Concurrency } = UNIT_INDEX;
+  const peak = Math.max(used[Concurrency] ?? 0, cost[Concurrency] ?? 0);
+  for (let unit = 0; unit < used.length; unit++) used[unit] = (used[unit] ?? 0) + (cost[unit] ?? 0);
+  used[Concurrency] = peak;
 }
