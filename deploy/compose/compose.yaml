@@ -2,7 +2,7 @@
 services:
   flyball:
     # This image cannot be pulled. In a checkout, run: make image && docker load -i flyball.tar
-    image: flyball.invalid/flyball:0.7.0
+    image: flyball.invalid/flyball:0.8.0
     command: [serve, --policies, /etc/flyball/policies]
     environment:
       XDG_STATE_HOME: /var/lib

@@ -22,7 +22,7 @@ spec:
     spec:
       containers:
       - name: agent
-        image: flyball.invalid/flyball-examples:0.7.0
+        image: flyball.invalid/flyball-examples:0.8.0
         args: [/app/agent.mjs]
         env:
         - name: OPENAI_BASE_URL

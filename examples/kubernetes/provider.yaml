@@ -19,7 +19,7 @@ spec:
     spec:
       containers:
       - name: provider
-        image: flyball.invalid/flyball-examples:0.7.0
+        image: flyball.invalid/flyball-examples:0.8.0
         args: [/app/provider.mjs, --host, 0.0.0.0, --port, '8080']
         startupProbe: {tcpSocket: {port: 8080}, periodSeconds: 1, failureThreshold: 120}
         resources:

@@ -16,7 +16,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: mocks
-        image: flyball.invalid/flyball-examples:0.7.0
+        image: flyball.invalid/flyball-examples:0.8.0
         args: [/app/service-mocks.mjs]
         env:
         - name: PAYMENTS_KEY
