@@ -2,17 +2,19 @@
 // that the main thread has spent in one turn of the event loop since the last such request.
 
 import { createServer } from 'node:http';
+import { isMainThread } from 'node:worker_threads';
 
 const port = process.env.BLOCK_MONITOR_PORT;
-// The sidecar's child processes and workers inherit the preload.
-delete process.env.BLOCK_MONITOR_PORT;
+// The sidecar's child processes and workers inherit the preload. A gateway restarts under the same pid, and needs it again.
+process.env.BLOCK_MONITOR_PID ??= `${process.pid}`;
+const isSubject = isMainThread && process.env.BLOCK_MONITOR_PID === `${process.pid}`;
 
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1_000;
 }
 
-if (port !== undefined) {
+if (port !== undefined && isSubject) {
   let [lastMs, longestMs] = [cpuMs(), 0];
   setInterval(() => {
     const nowMs = cpuMs();
