@@ -127,7 +127,7 @@ export class Governor {
   decide(given: DecideRequest, decided: WaitingCall['decided']): FinalDecision | Hold {
     const request = withoutOuterCharges(given, this.outerChargesOf(given.call));
     const nowMs = this.#now();
-    const decision = this.#persistence.lockedFor(request.call, () => this.#decider.decide(request, nowMs));
+    const decision = this.#persistence.locked(() => this.#decider.decide(request, nowMs));
     if (isFinal(decision)) return this.#persistence.unlessUnsaved(decision, request.callerHash);
     return this.#waiting.add(request, decision, decided, nowMs);
   }

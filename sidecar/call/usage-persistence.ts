@@ -6,8 +6,6 @@
 // core/key/machine-usage.ts computes what must be saved. `sidecar/state/usage/` implements the storage.
 
 import type { SavedUsage } from '../../core/bucket/saved-usage.ts';
-import type { Call } from '../../core/call/call.ts';
-import { matches } from '../../core/chain/chain-cache.ts';
 import type { Decider } from '../../core/decide/decider.ts';
 import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
 import { denyUnsaved } from '../../core/decide/deny.ts';
@@ -127,13 +125,6 @@ export class UsagePersistence {
       this.#isInStep = false;
       if (begun !== undefined && storage.end(records)) machine.written(records);
     }
-  }
-
-  /** Like `locked`, for the decision on a call. Most tool calls in a model's response need no lock, because no limit counts them. */
-  lockedFor<T>(call: Call, decide: () => T): T {
-    const isSaved = (rule: LimitRule): boolean => rule.isMachineWide === true && matches(rule, call);
-    const needsLock = call.isFromModel !== true || this.#decider.policySet?.rules.some(isSaved);
-    return needsLock ? this.locked(decide) : decide();
   }
 
   /** Returns the decision, or a denial if the call was allowed but its charge could not be saved. */

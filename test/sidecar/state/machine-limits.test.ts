@@ -41,11 +41,7 @@ function createMachine() {
       nowMs: () => clock.nowMs() - originMs,
       wallMs: () => clock.wallMs() + skewMs,
     };
-    let steps = 0;
-    const beforeStep = () => {
-      steps += 1;
-    };
-    const { storage } = openStorage(path, { clock: ownClock, outerPids, beforeStep });
+    const { storage } = openStorage(path, { clock: ownClock, outerPids });
     const governor = new Governor(
       BOUNDS,
       ownClock,
@@ -66,24 +62,13 @@ function createMachine() {
       governor.markIfForwarded(made, decision);
       return (used = tokens) => governor.settle(decision.reservation, amounts({ TotalTokens: used }));
     };
-    /** Returns the decision on a tool call in a model's response, and how often it has locked the file. */
-    const callTool = (tool: string) => {
-      const stepsBefore = steps;
-      const made = createCall({ kind: 'Tool', isFromModel: true, tool, toolNames: [tool] });
-      const cost = costOf({ Requests: 1 }, {});
-      const decision = governor.decide(
-        { call: made, cost, metering: 'complete', hold: { maxHoldMs: 0 }, callerHash: () => 0 },
-        () => undefined,
-      );
-      return ['kind' in decision && decision.kind, steps - stepsBefore];
-    };
     const end = () => {
       running.delete(end);
       governor.close();
       storage.close();
     };
     running.add(end);
-    return { call, callTool, apply, woken, end, kill: () => governor.close() };
+    return { call, apply, woken, end, kill: () => governor.close() };
   };
   const query = (sql: string) => {
     const database = new DatabaseSync(pathOf('use.db'));
@@ -135,20 +120,6 @@ it.each([
     }
   });
   await fc.assert(property, { numRuns: 15, plugins: [fc.afterEach(endAll)] });
-});
-
-it("locks the file for a tool call in a model's response only if a saved limit counts it", () => {
-  const { start } = createMachine();
-  const mails = ruleOf(
-    { ...BUCKET.shape, capacity: 1 },
-    { id: 'mails', unit: 'Requests', match: { tools: ['mail'] } },
-  );
-  const [first, second] = [start([BUCKET, mails]), start([BUCKET, mails])];
-  expect([first.callTool('Read'), first.callTool('mail'), second.callTool('mail')]).toEqual([
-    ['allow', 0],
-    ['allow', 1],
-    ['deny', 1],
-  ]);
 });
 
 describe.each([
