@@ -21,11 +21,12 @@ const response = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', 
 console.log('agent', response.status, process.env.OPENAI_API_KEY);
 `;
 
-/** The mock provider runs as a third container. */
+/** The mock provider runs as a third container. Health is checked often, because each start waits for the first check. */
 const OVERRIDE = `services:
   flyball:
     environment: {OPENAI_BASE_URL: 'http://provider:9000/v1'}
     depends_on: {provider: {condition: service_healthy}}
+    healthcheck: {interval: 1s}
   provider:
     image: my-agent
     entrypoint: [node, /mock.mjs, --port, '9000', --host, 0.0.0.0]
