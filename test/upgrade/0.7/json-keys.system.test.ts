@@ -103,6 +103,8 @@ async function useSidecar(file: string) {
 
   for (const name of ['allowed', 'allowed']) await chat(name);
   const { decisionId } = (await chat('used up')).error.flyball;
+  // This view has an agent's latest decision, which has a violation only now.
+  await request('sidecar /v1/top', fetch(`${url}/v1/top`));
   for (const name of ['search', 'erase', 'pay']) await tool(name);
   await request('decision', fetch(`${url}/v1/decisions/${decisionId}`));
   const { links } = (await tool('report', { prefer: 'respond-async, wait=0' })).task;
