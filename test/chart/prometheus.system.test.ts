@@ -24,12 +24,13 @@ const POLICY = policyOf([
   '{name: once, unit: Requests, match: {models: [gpt-5]}, budget: {limit: 1, period: Total}}',
 ]);
 
-/** Series that need an API server, a pod, a gateway, a hub, certificates, a full etcd or a failing webhook of another kind. */
+/** Series that need an API server, a pod, a gateway, a hub, certificates, a full etcd or table, or a failing webhook of another kind. */
 const WITHOUT_SERIES = [
   'flyball_operator_unready_policies',
   'flyball_past_sidecar{certainty="sure"}',
   'flyball_upstream_failures_total{reason="key_rejected"}',
   'flyball_upstream_failures_total',
+  'flyball_table_full_total',
   'flyball_control_approval_webhooks_total{outcome="failed"}',
   'flyball_task_webhooks_total{outcome="failed"}',
   'flyball_control_use_writes_total{outcome="failed",control_plane!="hub"}',
