@@ -56,7 +56,7 @@ describe.each([
     const sidecar = await user.govern(command, [...flags, ...OPEN]);
     expect((await loop(sidecar, 17)).at(-1)?.status).toBe(403);
     const [, id = ''] = /--runaway (\w{8})/.exec(await sidecar.said('to resume it, run')) ?? [];
-    expect((await user.type('stops')).out).toBe('');
+    expect((await user.type('stops')).out).toContain(`runaway ${id}`);
     expect(user.left()).toEqual([]);
     expect((await user.type('resume', '--runaway', id)).code).toBe(0);
     expect((await poll(sidecar, 17)).status).toBe(200);
