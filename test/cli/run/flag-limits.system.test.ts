@@ -139,5 +139,5 @@ it('a top-up applies only to the selected run, and a killed run is not listed', 
 
   process.kill(Number(a.pid), 'SIGKILL');
   await a.finished;
-  expect((await type('usage')).out.match(/pid-\d+/g)).toEqual([`pid-${b.pid}`]);
+  expect((await type('usage')).out.match(/run=\d+/g)).toEqual([`run=${b.pid}`]);
 });
