@@ -16,6 +16,7 @@ import { startBudgetWorker } from './budgets/budget-worker.ts';
 import { followHubStops } from './clusters/cluster-stops.ts';
 import type { DrawServer } from './clusters/draw-server.ts';
 import { HubStops } from './clusters/hub-stops.ts';
+import { MovedUsageRegister } from './gateway/moved-usage.ts';
 import { SharedKeys } from './gateway/shared-keys.ts';
 import { SharedOwners } from './gateway/shared-owners.ts';
 import { ReplicaHistory } from './history/replica-history.ts';
@@ -309,7 +310,11 @@ export class ControlReplica implements ClaimUser {
       register: this.#register,
       tasks: this.#tasks,
       jobs: this.jobs,
-      gateways: { owners: new SharedOwners(store, clock), keys: this.keys },
+      gateways: {
+        owners: new SharedOwners(store, clock),
+        keys: this.keys,
+        usage: new MovedUsageRegister(store, clock),
+      },
       page: this.pageData,
       podLabels: options.podLabels,
       approvals: this.approvals.keeper,

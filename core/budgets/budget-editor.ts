@@ -73,24 +73,33 @@ export class BudgetEditor {
    * Applies a correction. An overrun is charged immediately, to a budget or a rate. A refund applies only to a budget,
    * and only within the period that was charged. Returns the bucket if it changed.
    */
-  correct({ bucket, units, atMs }: Correction, nowMs: number): BucketIndex | undefined {
-    const { keys, buckets, engine, tracker } = this.#tables;
+  correct(correction: Correction, nowMs: number): BucketIndex | undefined {
+    const { bucket, units, atMs, movedUntilMs } = correction;
+    const { keys, buckets, tracker } = this.#tables;
     const rule = keys.ruleOf(bucket.ruleId);
     if (rule === undefined || rule.shared) return undefined;
+    if (movedUntilMs !== undefined && movedUntilMs <= buckets.wallMs(nowMs)) return undefined;
     // An overflow bucket gets no refund, because this key may have been charged elsewhere.
     const row =
       keys.rowOfName(rule, bucket, nowMs) ??
       (units > 0 ? keys.overflowOfName(rule, bucket, nowMs) : undefined);
     if (row === undefined) return undefined;
     tracker?.refresh?.([row]);
-    if (units > 0) {
-      const overrun = createCostVector().with(rule.unitIndex, units);
-      engine.settle(engine.resume(createChain([rule], [row]), NO_COST, nowMs), overrun, nowMs);
-    } else if (this.#isStillCharged(rule, row, atMs, nowMs)) returnLeased(buckets, row, -units);
+    if (units > 0) this.#charge(rule, row, correction, nowMs);
+    else if (this.#isStillCharged(rule, row, atMs, nowMs)) returnLeased(buckets, row, -units);
     else return undefined;
     tracker?.rewrite(row);
     this.#tables.changed(row, nowMs);
     return row;
+  }
+
+  #charge(rule: LimitRule, row: BucketIndex, { units, movedUntilMs }: Correction, nowMs: number): void {
+    const { buckets, engine } = this.#tables;
+    const overrun = createCostVector().with(rule.unitIndex, units);
+    engine.settle(engine.resume(createChain([rule], [row]), NO_COST, nowMs), overrun, nowMs);
+    // Like a seed, moved spending was allowed when it occurred, so it leaves no debt.
+    if (movedUntilMs !== undefined && buckets.isBudget(row))
+      buckets.budgetOf(row).allow(this.#usageOf(row).spent, buckets.limitOf(row));
   }
 
   /**

@@ -3,6 +3,7 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { parseKeyRecords } from '../../core/gateway/key-record.ts';
+import { parseMovedUsage } from '../../core/gateway/moved-usage.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
 import {
   type GatewayStoreReply,
@@ -10,10 +11,15 @@ import {
   type GatewayStoreRequest,
 } from '../../proto/gen/flyball/v1/gateway_store_pb.ts';
 import { GATEWAY } from '../inject/gateway-caller.ts';
+import type { MovedUsageRegister } from './moved-usage.ts';
 import type { SharedKeys } from './shared-keys.ts';
 import type { GatewayScope, SharedOwners } from './shared-owners.ts';
 
-export type GatewayStores = { readonly owners: SharedOwners; readonly keys: SharedKeys };
+export type GatewayStores = {
+  readonly owners: SharedOwners;
+  readonly keys: SharedKeys;
+  readonly usage: MovedUsageRegister;
+};
 
 /** Handles one request. Never rejects. */
 export async function serveGatewayRequest(
@@ -29,7 +35,7 @@ export async function serveGatewayRequest(
 }
 
 async function perform(
-  { owners, keys }: GatewayStores,
+  { owners, keys, usage }: GatewayStores,
   scope: GatewayScope,
   { operation, proposedSecret }: GatewayStoreRequest,
 ): Promise<MessageInitShape<typeof GatewayStoreReplySchema>> {
@@ -55,6 +61,14 @@ async function perform(
         );
       await keys.record(scope.namespace, parseKeyRecords(parseJsonText(operation.value)));
       return {};
+    case 'moveUsage': {
+      if ((scope.serviceAccount ?? GATEWAY) !== GATEWAY)
+        throw new Problem('FORBIDDEN', `only the service account ${GATEWAY} may move usage`);
+      const moved = parseMovedUsage(parseJsonText(operation.value));
+      if (moved === undefined) throw new Problem('INVALID', 'move_usage has an invalid entry, or too many');
+      await usage.charge(scope.namespace, moved);
+      return {};
+    }
     case undefined:
       throw new Problem(
         'UNSUPPORTED',

@@ -25,7 +25,7 @@ import { sleep } from '../../lib/runtime/wait.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { oncePerTick } from '../once-per-tick.ts';
 import type { Store } from '../store/store.ts';
-import { readCorrections } from './correction-queue.ts';
+import { type QueuedCorrections, readCorrections, toBatch } from './correction-queue.ts';
 import type { QueuedReport } from './last-reports.ts';
 import type { Ownership } from './ownership.ts';
 import { type HubPlace, ShardDraws } from './shard-draws.ts';
@@ -105,9 +105,9 @@ export class OwnedShard {
   readonly #flushSoon = oncePerTick(() => this.#flush());
   /** The losses to be saved by the next write, or by the write in progress. */
   #losses: readonly BudgetLoss[] = [];
-  /** The keys of corrections that have been applied but not yet deleted from the queue. */
-  readonly #corrected = new Set<string>();
-  /** Like `#corrected`, for last reports. */
+  /** The corrections that have been applied but not yet deleted from the queue. */
+  readonly #corrected = new Set<QueuedCorrections>();
+  /** Like `#corrected`, for the keys of last reports. */
   readonly #delivered = new Set<string>();
   #plan: ShardPlan | undefined;
   #owner: ShardOwner | undefined;
@@ -274,9 +274,9 @@ export class OwnedShard {
     const { nowMs, wallMs } = readClock(clock);
     // A period may have ended a moment ago.
     owner.wake(nowMs, wallMs);
-    for (const { key, corrections } of queued) {
-      for (const correction of corrections) owner.correct(correction, nowMs);
-      this.#corrected.add(key);
+    for (const entry of toBatch(queued, owner.rules, wallMs)) {
+      for (const correction of entry.corrections) owner.correct(correction, nowMs);
+      this.#corrected.add(entry);
     }
     this.#flushSoon();
   }
@@ -522,7 +522,7 @@ export class OwnedShard {
       .save(due ?? NO_USAGE, entries, delivered)
       .then(() => {
         this.#losses = [];
-        for (const key of entries.corrected) this.#corrected.delete(key);
+        for (const entry of entries.corrected) this.#corrected.delete(entry);
         for (const key of delivered) this.#delivered.delete(key);
         metrics.useWrites.at({ outcome: 'saved' }).add(1);
         if (due !== undefined) owner.usageSaved(due, clock.nowMs());

@@ -2,11 +2,12 @@
 // Invariant: a write-off is saved together with the usage that includes it. If the owner stops before saving, the next
 // owner detects the loss again.
 
-import type { DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
+import type { BucketName, DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
 import type { ShareRecord } from '../../core/lease/owner/share-record.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import type { BudgetLoss } from '../../core/notices/write-off-notices.ts';
 import { KEY_PREFIX, type Store, type StoreChange } from '../store/store.ts';
+import type { QueuedCorrections } from './correction-queue.ts';
 import type { Ownership } from './ownership.ts';
 import { ShareRecordTable } from './share-record-table.ts';
 import { type SavedShard, UsageTable } from './usage-table.ts';
@@ -16,8 +17,8 @@ export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 /** Records that must be written atomically with the usage that includes them. */
 export type BookEntries = {
   readonly losses: readonly BudgetLoss[];
-  /** The keys of the queued corrections that were applied. */
-  readonly corrected: readonly string[];
+  /** The queued corrections that were applied. */
+  readonly corrected: readonly QueuedCorrections[];
 };
 
 /** The exact state of an owner that has stopped granting. */
@@ -79,7 +80,7 @@ export class ShardStore {
     entries: BookEntries,
     delivered: readonly string[] = [],
   ): Promise<void> {
-    await this.#usage.save(due, toWrites(entries), delivered);
+    await this.#usage.save(withCorrectedFirst(due, entries), toWrites(entries), delivered);
     for (const loss of entries.losses) this.#onListed(loss);
   }
 
@@ -98,6 +99,20 @@ export class ShardStore {
   }
 }
 
+/** A large save takes several writes, and the first of them deletes the corrections from their queue. */
+function withCorrectedFirst(
+  due: Pick<DueUsage, 'forgotten' | 'records'>,
+  { corrected }: BookEntries,
+): typeof due {
+  if (corrected.length === 0) return due;
+  const nameOf = ({ ruleId, key }: BucketName): string => JSON.stringify([ruleId, key]);
+  const names = new Set(
+    corrected.flatMap(({ corrections }) => corrections.map(({ bucket }) => nameOf(bucket))),
+  );
+  const isCorrected = Map.groupBy(due.records, (each) => names.has(nameOf(each)));
+  return { ...due, records: [true, false].flatMap((is) => isCorrected.get(is) ?? []) };
+}
+
 function toWrites({ losses, corrected }: BookEntries): StoreChange[] {
   const listings = losses
     .flatMap(({ writeOffs }) => writeOffs)
@@ -108,5 +123,5 @@ function toWrites({ losses, corrected }: BookEntries): StoreChange[] {
         value: JSON.stringify(each),
       }),
     );
-  return [...listings, ...corrected.map((key): StoreChange => ({ kind: 'delete', key }))];
+  return [...listings, ...corrected.map(({ key }): StoreChange => ({ kind: 'delete', key }))];
 }

@@ -140,13 +140,13 @@ export class UsageTable {
     deletedLast: readonly string[] = [],
   ): Promise<void> {
     const changes = new Map(others.map((change) => [change.key, change]));
-    for (const name of forgotten) {
-      const key = this.#keyOf(name);
-      changes.set(key, { kind: 'delete', key });
-    }
     for (const record of records) {
       const key = this.#keyOf(record);
       changes.set(key, { kind: 'put', key, value: writeRecord(record) });
+    }
+    for (const name of forgotten) {
+      const key = this.#keyOf(name);
+      changes.getOrInsert(key, { kind: 'delete', key });
     }
     for (const key of deletedLast) changes.set(key, { kind: 'delete', key });
     return this.#writer.write(changes.values());

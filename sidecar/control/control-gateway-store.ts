@@ -2,6 +2,7 @@
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { KeyRecord } from '../../core/gateway/key-record.ts';
+import type { MovedUsage } from '../../core/gateway/moved-usage.ts';
 import { objectKeysProblem, SECRET_BYTES } from '../../core/gateway/owner-bounds.ts';
 import type { Clock } from '../../lib/runtime/clock.ts';
 import { Problem, toProblem } from '../../lib/runtime/problem.ts';
@@ -20,7 +21,7 @@ type Request = { readonly operation: Operation; readonly proposedSecret?: Uint8A
 /** The failures that a retry does not fix. */
 const LASTING = ['INVALID', 'EXHAUSTED', 'FORBIDDEN'] as const;
 
-/** A call fails without its claim or the secret, so these requests outlast the replacement of a replica. */
+/** A call needs its claim, the secret and moved usage, so these requests outlast the replacement of a replica. */
 const PATIENCE_MS = 3_000;
 const RETRY_MS = 200;
 
@@ -36,7 +37,7 @@ export const SAVED_SECRET: SnapshotFormat<Uint8Array> = {
   format: (secret) => Buffer.from(secret).toString('hex'),
 };
 
-/** Implements a gateway's `OwnerStore`, which documents the methods, and writes key records. */
+/** Implements a gateway's `OwnerStore`, which documents the methods, and writes key records and moved usage. */
 export class ControlGatewayStore {
   readonly #requests: ReplicaRequests<Request, GatewayStoreReply>;
   readonly #clock: Clock;
@@ -89,6 +90,12 @@ export class ControlGatewayStore {
       { operation: { case: 'recordKeys', value: JSON.stringify(records) } },
       preferred,
     );
+  }
+
+  /** Resolves once the owners of the budgets have saved this spending. Rejects with a Problem. */
+  async moveUsage(moved: readonly MovedUsage[]): Promise<void> {
+    const request: Request = { operation: { case: 'moveUsage', value: JSON.stringify(moved) } };
+    await this.#retrying(() => this.#requests.request(request));
   }
 
   /** Handles a replica's reply. */

@@ -57,6 +57,7 @@ import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../
 import { toPortAccess } from './allowed-accounts.ts';
 import { createGate } from './create-gate.ts';
 import { followLocalRestrictions, openGatewayStores } from './gateway-stores.ts';
+import { moveUsage } from './move-usage.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toAdminRoutes } from './sidecar-admin.ts';
@@ -163,7 +164,10 @@ async function start(
   const source =
     parts.source && records.history ? saved.prepare(parts.source, records.history) : parts.source;
   await watchPolicies(settings, { ...parts, source }, { ...governorParts, metrics, lifecycle, saved });
-  if (control !== undefined) followLocalRestrictions(parts, context);
+  if (control !== undefined) {
+    followLocalRestrictions(parts, context);
+    await moveUsage(settings, parts, { control, governor }, context);
+  }
   if (state.kind === 'unusable')
     parts.onEvent({
       kind: 'saving-changed',

@@ -346,7 +346,7 @@ it('a replica that has lost its key records accepts no token, until the control 
   expect([await gateway.statusOf(revoked.token), await gateway.statusOf(valid.token)]).toEqual([401, 200]);
 }, 60_000);
 
-it('revocations and caps on the machine also hold once its gateway has a control plane', async () => {
+it('revocations, caps and spending on the machine also hold once its gateway has a control plane', async () => {
   const alone = await startKeyedGateway('machine');
   onTestFinished(alone.close);
   const [before, after] = [await alone.issue('ann'), await alone.issue('ben')];
@@ -354,6 +354,8 @@ it('revocations and caps on the machine also hold once its gateway has a control
   // The token with carol's cap is never used, so only the machine's records can tell the gateway about it.
   await alone.issue('carol', '--budget', '0.25');
   const uncapped = await alone.issue('carol');
+  const half = await alone.issue('dora', '--budget', '0.50');
+  expect(await alone.statusOf(half.token)).toBe(200);
   await alone.server.stop();
   const control = await alone.world.start(POLICY);
   const server = await startServe(
@@ -365,6 +367,7 @@ it('revocations and caps on the machine also hold once its gateway has a control
   );
   alone.server = server;
   alone.url = /can connect at (\S+)/.exec(await server.said('TOKEN COMMAND'))?.[1] ?? '';
+  expect([await alone.statusOf(half.token), await alone.statusOf(half.token)]).toEqual([200, 429]);
   await alone.untilRejected(before.token);
   await alone.run('revoke', after.id);
   await alone.untilRejected(after.token);

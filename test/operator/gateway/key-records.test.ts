@@ -7,6 +7,7 @@ import { DAY_MS } from '../../../core/common/time-units.ts';
 import type { KeyRecord } from '../../../core/gateway/key-record.ts';
 import { preferredOwner, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { serveGatewayRequest } from '../../../operator/gateway/gateway-requests.ts';
+import { MovedUsageRegister } from '../../../operator/gateway/moved-usage.ts';
 import { SharedKeys } from '../../../operator/gateway/shared-keys.ts';
 import { SharedOwners } from '../../../operator/gateway/shared-owners.ts';
 import { userAdmin } from '../../../operator/kube/admin/user-admin.ts';
@@ -138,12 +139,17 @@ describe("if the watch of the budget's owner lags", () => {
   });
 });
 
-it("in a cluster, an agent's sidecar cannot record keys", async () => {
+it.each([
+  ['record keys', { case: 'recordKeys', value: JSON.stringify([capOf('ann', 9)]) }],
+  ['move usage', { case: 'moveUsage', value: '[]' }],
+] as const)("in a cluster, an agent's sidecar cannot %s", async (_, operation) => {
   const store = createMemoryStore(clock, world.keys);
-  const stores = { owners: new SharedOwners(store, clock), keys: new SharedKeys(store, clock) };
-  const request = create(GatewayStoreRequestSchema, {
-    operation: { case: 'recordKeys', value: JSON.stringify([capOf('ann', 9)]) },
-  });
+  const stores = {
+    owners: new SharedOwners(store, clock),
+    keys: new SharedKeys(store, clock),
+    usage: new MovedUsageRegister(store, clock),
+  };
+  const request = create(GatewayStoreRequestSchema, { operation });
   const codeFor = async (serviceAccount: string) =>
     (await serveGatewayRequest(stores, { namespace: 'a', serviceAccount }, request)).code;
   expect([await codeFor('agent'), await codeFor('flyball-gateway')]).toEqual(['FORBIDDEN', '']);

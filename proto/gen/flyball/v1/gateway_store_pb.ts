@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file flyball/v1/gateway_store.proto.
  */
 export const file_flyball_v1_gateway_store: GenFile = /*@__PURE__*/
-  fileDesc("Ch5mbHliYWxsL3YxL2dhdGV3YXlfc3RvcmUucHJvdG8SCmZseWJhbGwudjEi3gEKE0dhdGV3YXlTdG9yZVJlcXVlc3QSDgoGbnVtYmVyGAEgASgNEigKBWNsYWltGAIgASgLMhcuZmx5YmFsbC52MS5PYmplY3RPd25lckgAEisKCW93bmVyc19vZhgDIAEoCzIWLmZseWJhbGwudjEuT2JqZWN0S2V5c0gAEhEKB3JlbGVhc2UYBCABKAlIABIQCgZzZWNyZXQYBSABKAhIABIVCgtyZWNvcmRfa2V5cxgGIAEoCUgAEhcKD3Byb3Bvc2VkX3NlY3JldBgHIAEoDEILCglvcGVyYXRpb24iYgoRR2F0ZXdheVN0b3JlUmVwbHkSDgoGbnVtYmVyGAEgASgNEg8KB3Byb2JsZW0YAiABKAkSDAoEY29kZRgDIAEoCRIOCgZvd25lcnMYBCADKAkSDgoGc2VjcmV0GAUgASgMIj0KC09iamVjdE93bmVyEgsKA2tleRgBIAEoCRIMCgR1c2VyGAIgASgJEhMKC29ic29sZXRlX21zGAMgASgEIhoKCk9iamVjdEtleXMSDAoEa2V5cxgBIAMoCSJFCgpLZXlSZWNvcmRzEg8KB3JlY29yZHMYASABKAkSEwoLaXNfY29tcGxldGUYAiABKAgSEQoJY29udGludWVzGAMgASgIYgZwcm90bzM");
+  fileDesc("Ch5mbHliYWxsL3YxL2dhdGV3YXlfc3RvcmUucHJvdG8SCmZseWJhbGwudjEi9AEKE0dhdGV3YXlTdG9yZVJlcXVlc3QSDgoGbnVtYmVyGAEgASgNEigKBWNsYWltGAIgASgLMhcuZmx5YmFsbC52MS5PYmplY3RPd25lckgAEisKCW93bmVyc19vZhgDIAEoCzIWLmZseWJhbGwudjEuT2JqZWN0S2V5c0gAEhEKB3JlbGVhc2UYBCABKAlIABIQCgZzZWNyZXQYBSABKAhIABIVCgtyZWNvcmRfa2V5cxgGIAEoCUgAEhQKCm1vdmVfdXNhZ2UYCCABKAlIABIXCg9wcm9wb3NlZF9zZWNyZXQYByABKAxCCwoJb3BlcmF0aW9uImIKEUdhdGV3YXlTdG9yZVJlcGx5Eg4KBm51bWJlchgBIAEoDRIPCgdwcm9ibGVtGAIgASgJEgwKBGNvZGUYAyABKAkSDgoGb3duZXJzGAQgAygJEg4KBnNlY3JldBgFIAEoDCI9CgtPYmplY3RPd25lchILCgNrZXkYASABKAkSDAoEdXNlchgCIAEoCRITCgtvYnNvbGV0ZV9tcxgDIAEoBCIaCgpPYmplY3RLZXlzEgwKBGtleXMYASADKAkiRQoKS2V5UmVjb3JkcxIPCgdyZWNvcmRzGAEgASgJEhMKC2lzX2NvbXBsZXRlGAIgASgIEhEKCWNvbnRpbnVlcxgDIAEoCGIGcHJvdG8z");
 
 /**
  * From a gateway to any replica. If 16 requests have no reply yet, later ones are dropped.
@@ -74,6 +74,15 @@ export type GatewayStoreRequest = Message<"flyball.v1.GatewayStoreRequest"> & {
      */
     value: string;
     case: "recordKeys";
+  } | {
+    /**
+     * Charges budgets for what the gateway has spent without a control plane, unless that was charged before: a JSON list
+     * of at most 48 entries; see core/gateway/moved-usage.ts. In a cluster, only flyball-gateway may do that.
+     *
+     * @generated from field: string move_usage = 8;
+     */
+    value: string;
+    case: "moveUsage";
   } | { case: undefined; value?: undefined };
 
   /**

@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { CachedSnapshot } from '../../../../../lib/state-file/cached-snapshot.ts';
 import { isTransient } from '../../../../../operator/backup/backup.ts';
 import { serveGatewayRequest } from '../../../../../operator/gateway/gateway-requests.ts';
+import { MovedUsageRegister } from '../../../../../operator/gateway/moved-usage.ts';
 import { SharedKeys } from '../../../../../operator/gateway/shared-keys.ts';
 import { type GatewayScope, SharedOwners } from '../../../../../operator/gateway/shared-owners.ts';
 import { ConnectRequestSchema } from '../../../../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -44,6 +45,7 @@ function inEtcd(etcd = createMemoryStore(testClock(), new MemoryKeys())) {
     const stores = {
       owners: new SharedOwners(etcd, testClock(), BOUNDS),
       keys: new SharedKeys(etcd, testClock()),
+      usage: new MovedUsageRegister(etcd, testClock()),
     };
     const send: ReplicaStream['send'] = (request) => {
       const { message } = create(ConnectRequestSchema, request);
