@@ -31,7 +31,7 @@ export function usageOf(table: BucketTable, row: BucketIndex, nowMs: number): Sa
   const used = capacity - table.levelOf(row) - (table.leased.get(row)?.aside ?? 0);
   const wallMs = table.wallMs(nowMs);
   if (table.isBudget(row)) {
-    const { endMs, lowered, extras, idleEnd, setBack } = table.budgetOf(row);
+    const { endMs, lowered, extras, idleEnd, setBack, skipped } = table.budgetOf(row);
     const [chunk, accounts] = [table.chunks.get(row), table.accounts.get(row)];
     const mostAllowed = table.drawn.has(row) ? capacity : table.limitOf(row) + lowered;
     const needed = needOf(table, row, nowMs);
@@ -42,8 +42,8 @@ export function usageOf(table: BucketTable, row: BucketIndex, nowMs: number): Sa
       periodEndMs: endMs,
       ...(needed !== undefined && { needed }),
     };
-    const isPlain = (extras ?? idleEnd ?? setBack ?? chunk ?? accounts) === undefined;
-    return isPlain ? usage : { ...usage, extras, idleEnd, setBack, chunk, accounts };
+    const isPlain = (extras ?? idleEnd ?? setBack ?? skipped ?? chunk ?? accounts) === undefined;
+    return isPlain ? usage : { ...usage, extras, idleEnd, setBack, skipped, chunk, accounts };
   }
   const forgiven = table.forgiven.of(row, table.at(row, WINDOW));
   return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
@@ -119,7 +119,7 @@ export function isSpending(table: BucketTable, row: BucketIndex): boolean {
   return table.isSpendingHere(row) || table.heldElsewhere.has(row);
 }
 
-/** Copies the top-ups, need, idle expiry, chunk and accounts of a budget from its saved usage. */
+/** Copies the top-ups, skipped usage, need, idle expiry, chunk and accounts of a budget from its saved usage. */
 function adoptSaved(
   table: BucketTable,
   row: BucketIndex,
@@ -127,10 +127,25 @@ function adoptSaved(
   nowMs: number,
 ): void {
   const isRunning = saved !== undefined && table.budgetOf(row).isRunning(saved, table.wallMs(nowMs));
-  setExtras(table, row, isRunning ? saved.extras : undefined);
+  if (saved === undefined || (saved.chunk ?? saved.accounts) !== undefined)
+    setExtras(table, row, isRunning ? saved.extras : undefined);
+  else adoptCarried(table, row, saved, nowMs);
   if (isRunning && saved.needed !== undefined)
     recordBudgetNeed(table, row, saved.needed, table.capacityOf(row) - saved.used);
   setIdleEnd(table, row, saved?.idleEnd);
   setChunk(table, row, saved?.chunk);
   setAccounts(table, row, saved?.accounts);
+}
+
+/** Copies what a budget's saved usage carries into the current period, apart from the usage itself. */
+function adoptCarried(table: BucketTable, row: BucketIndex, saved: SavedUsage, nowMs: number): void {
+  const budget = table.budgetOf(row);
+  const isRunning = budget.isRunning(saved, table.wallMs(nowMs));
+  const debt = isRunning ? undefined : usedSince(table, row, saved, nowMs);
+  const { used, extras, skipped } = budget.carryOver(saved, debt, nowMs);
+  budget.skipped = skipped;
+  setExtras(table, row, extras);
+  // Usage that has returned was allowed at its time, so it leaves no debt, whichever process has added it.
+  if (isRunning && used > saved.used) budget.allow(used, table.capacityOf(row));
+  else if (isRunning && saved.setBack !== undefined) budget.allow(saved.mostAllowed, table.limitOf(row));
 }

@@ -10,6 +10,7 @@
 
 import { type Calendar, periodAt } from '../common/calendar.ts';
 import { isMap } from '../common/plain-value.ts';
+import { findReturning, type SkippingPeriod } from './skipped-usage.ts';
 
 /** The most recent backward clock jump across a period boundary. */
 export type SetBack = {
@@ -32,7 +33,7 @@ const MOST_TIMES = 2;
  * `isReset` is true in the result.
  */
 export function followClock(
-  last: BudgetPeriod,
+  last: BudgetPeriod & SkippingPeriod,
   calendar: Calendar,
   wallMs: number,
 ): BudgetPeriod & { readonly isReset: boolean } {
@@ -40,9 +41,10 @@ export function followClock(
   const { startMs, endMs } = periodAt(calendar, wallMs);
   if (wallMs < lastEndMs) {
     // The budget may be one period ahead of the clock. This happens if the next period's budget was spent early, or if
-    // the time zone has changed.
-    if (lastEndMs <= endMs || lastEndMs <= periodAt(calendar, endMs).endMs)
-      return { periodEndMs: lastEndMs, setBack, isReset: false };
+    // the time zone has changed. It returns only to a period whose usage it remembers.
+    const staysAhead =
+      lastEndMs <= periodAt(calendar, endMs).endMs && findReturning(last, endMs).length === 0;
+    if (lastEndMs <= endMs || staysAhead) return { periodEndMs: lastEndMs, setBack, isReset: false };
     const times = (setBack?.times ?? 0) + (setBack?.fromEndMs === lastEndMs ? 0 : 1);
     return { periodEndMs: endMs, setBack: { fromEndMs: lastEndMs, times, toEndMs: endMs }, isReset: false };
   }

@@ -50,12 +50,30 @@ export function setWallClock(table: BucketTable, nowMs: number, wallMs: number):
   table.nextResetWallMs = Number.POSITIVE_INFINITY;
   for (const row of table.budgetRows) {
     const budget = table.budgetOf(row);
-    const { endMs } = budget;
-    if ((isSetBack || endMs <= wallMs) && budget.follow(nowMs)) beginNextPeriod(table, row, nowMs);
-    else if (budget.endMs !== endMs) moved.push(row);
+    if ((isSetBack || budget.endMs <= wallMs) && followWallClock(table, row, nowMs)) moved.push(row);
     expectReset(table, budget);
   }
   return moved;
+}
+
+/** Moves a budget to the clock's period. Returns true if it got a new period end but was not reset. */
+function followWallClock(table: BucketTable, row: BucketIndex, nowMs: number): boolean {
+  const budget = table.budgetOf(row);
+  const { endMs, extras, skipped } = budget;
+  const usedNow = (): number => table.capacityOf(row) - table.levelOf(row);
+  const before = { used: usedNow(), periodEndMs: endMs, extras, skipped };
+  const isReset = budget.follow(nowMs);
+  if (isReset) beginNextPeriod(table, row, nowMs);
+  // The leases between a hub and its clusters end with their period, so the usage behind them cannot return.
+  if (!table.drawn.has(row) && table.accounts.get(row) === undefined) {
+    const after = budget.carryOver(before, isReset ? usedNow() : undefined, nowMs);
+    const returned = after.used - usedNow();
+    budget.skipped = after.skipped;
+    if (after.extras !== budget.extras) setExtras(table, row, after.extras);
+    table.chargeMore(row, returned);
+    if (returned > 0) budget.allow(after.used, table.capacityOf(row));
+  }
+  return !isReset && budget.endMs !== endMs;
 }
 
 function beginNextPeriod(table: BucketTable, row: BucketIndex, nowMs: number): void {

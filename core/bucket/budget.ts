@@ -8,6 +8,13 @@ import { type BudgetPeriod, followClock, type SetBack } from './budget-period.ts
 import type { Extras } from './extras.ts';
 import type { IdleEnd, SavedUsage } from './saved-usage.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
+import {
+  findReturning,
+  largestExtras,
+  rememberSkipped,
+  type SkippedUsage,
+  sumUsed,
+} from './skipped-usage.ts';
 import type { WallClock } from './wall-clock.ts';
 
 /** How many ended periods are kept. A call of an older period gets no refund, and its overrun is charged now. */
@@ -32,11 +39,15 @@ type ClosedPeriod = {
   open: number;
 };
 
+/** The usage of a budget in one period. */
+export type PeriodUsage = Pick<SavedUsage, 'used' | 'periodEndMs' | 'extras' | 'skipped'>;
+
 /** The calendar and the ended periods of one budget. The level of the current period is in the bucket's row. */
 export class Budget implements SideBucket {
   /** The top-ups of the current period, which expire when it ends. */
   extras: Extras | undefined;
   idleEnd: IdleEnd | undefined;
+  skipped: readonly SkippedUsage[] | undefined;
   readonly #clock: WallClock;
   #calendar: Calendar;
   #endMs: number;
@@ -158,6 +169,10 @@ export class Budget implements SideBucket {
     const needed = Math.min(amount, limit);
     let endMs = this.#endMs;
     let left = limit + Math.min(0, level + this.#lowered);
+    if (this.skipped !== undefined) {
+      const own = { periodEndMs: endMs, skipped: this.skipped };
+      left = Math.min(left, limit - sumUsed(findReturning(own, periodAt(this.#calendar, endMs).endMs)));
+    }
     for (let i = 0; left < needed && i < MAX_AHEAD; i++) {
       endMs = periodAt(this.#calendar, endMs).endMs;
       left = limit + Math.min(0, left);
@@ -165,11 +180,39 @@ export class Budget implements SideBucket {
     return left < needed ? Number.POSITIVE_INFINITY : Math.max(1, Math.ceil(endMs - this.#clock.at(nowMs)));
   }
 
-  /** All saved usage counts during its own period. In later periods, only its unpaid debt counts. */
+  /**
+   * All saved usage counts during its own period. In later periods, only its unpaid debt counts. Skipped usage counts
+   * in either case if the clock has returned to it.
+   */
   usedSince(saved: SavedUsage, limit: number, wallMs: number): number {
-    if (this.isRunning(saved, wallMs)) return saved.used;
+    const returned = saved.skipped === undefined ? 0 : sumUsed(findReturning(saved, this.#endMs));
+    if (this.isRunning(saved, wallMs)) return saved.used + returned;
     const debt = saved.used - saved.mostAllowed - (saved.extras?.units ?? 0);
-    return Math.max(0, debt - limit * countElapsedPeriods(this.#calendar, saved.periodEndMs, wallMs));
+    return Math.max(returned, debt - limit * countElapsedPeriods(this.#calendar, saved.periodEndMs, wallMs));
+  }
+
+  /**
+   * Returns what follows from the usage `from` in the current period. `debt` is what the period has inherited if the
+   * budget was reset in between, and undefined otherwise.
+   */
+  carryOver(from: PeriodUsage, debt: number | undefined, nowMs: number): PeriodUsage {
+    const { periodEndMs: endMs, extras } = from;
+    if (endMs === this.#endMs) return from;
+    const returning = findReturning(from, this.#endMs);
+    const isReset = debt !== undefined;
+    const used = isReset ? Math.max(debt, sumUsed(returning)) : from.used + sumUsed(returning);
+    // After a step back by one period, the clock may be wrong now. That period will then come again.
+    const isRemembered =
+      isReset || (returning.length > 0 && endMs === periodAt(this.#calendar, this.#endMs).endMs);
+    const left = isRemembered ? { endMs, used: from.used - (isReset ? used : 0), extras } : undefined;
+    const skipped = rememberSkipped(from.skipped, returning, left);
+    const isInDoubt = !isReset || skipped?.some((each) => this.#clock.hasJumpedOver(each.endMs, nowMs));
+    return {
+      used,
+      periodEndMs: this.#endMs,
+      extras: largestExtras(isReset ? undefined : extras, returning),
+      skipped: isInDoubt ? skipped : undefined,
+    };
   }
 
   /** True if the usage was saved in the current period, even if a clock jump has since moved the period's end. */
@@ -186,7 +229,7 @@ export class Budget implements SideBucket {
   }
 
   #periodAt(nowMs: number): ReturnType<typeof followClock> {
-    const last = { periodEndMs: this.#endMs, setBack: this.#setBack };
+    const last = { periodEndMs: this.#endMs, setBack: this.#setBack, skipped: this.skipped };
     return followClock(last, this.#calendar, this.#clock.at(nowMs));
   }
 

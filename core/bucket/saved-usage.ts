@@ -6,6 +6,7 @@ import type { SetBack } from './budget-period.ts';
 import type { Chunk, ChunkAccount } from './chunk.ts';
 import type { Extras } from './extras.ts';
 import { refilledUnits } from './refill.ts';
+import type { SkippedUsage } from './skipped-usage.ts';
 
 /**
  * The idle expiry of a budget. `afterMs` is the `resetAfterIdle` duration. `atMs` is the wall-clock time at which the
@@ -33,6 +34,7 @@ export type SavedUsage = {
   readonly extras?: Extras | undefined;
   readonly idleEnd?: IdleEnd | undefined;
   readonly setBack?: SetBack | undefined;
+  readonly skipped?: readonly SkippedUsage[] | undefined;
   /** For a budget that has run short: what its next call needs. See needs.ts. */
   readonly needed?: number | undefined;
   /** For a multi-cluster budget: the cluster's chunk or, at the hub, the accounts of all clusters. */

@@ -2,6 +2,7 @@
 // spent.
 
 import type { ExtraEntry, Extras } from '../bucket/extras.ts';
+import type { SkippedUsage } from '../bucket/skipped-usage.ts';
 import { isMap, isNonNegativeInteger } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import type { BudgetAction, BudgetFigures, BudgetResult } from './budget-action.ts';
@@ -91,6 +92,17 @@ function done(state: BudgetState, changed: Extras, entry: ExtraEntry): ExtrasCha
 /** The status of a budget with these top-ups. */
 export function figuresOf({ limit, spent, held }: BudgetState, { units }: Extras = NO_EXTRAS): BudgetFigures {
   return { limit, extra: units, spent, left: Math.max(0, limit + units - spent - held) };
+}
+
+/** Validates JSON data as the skipped usage of a budget. */
+export function isSkippedUsage(data: unknown): data is SkippedUsage[] {
+  const isPeriod = (each: unknown): boolean =>
+    isMap(each) &&
+    Number.isFinite(each.endMs) &&
+    typeof each.used === 'number' &&
+    each.used >= 0 &&
+    (each.extras === undefined || isExtras(each.extras));
+  return Array.isArray(data) && data.every(isPeriod);
 }
 
 /** Validates JSON data as Extras. */

@@ -194,15 +194,16 @@ export class DurableUsage implements UsageTracker {
    */
   isInDoubt(row: BucketIndex, nowMs: number): boolean {
     const [buckets, saved] = [this.#buckets, this.savedOf(row)];
-    if (saved === undefined || saved.used <= 0 || !buckets.isBudget(row)) return false;
-    return (
-      saved.periodEndMs < buckets.periodEndMs(row) && buckets.clock.hasJumpedOver(saved.periodEndMs, nowMs)
-    );
+    if (saved === undefined || !buckets.isBudget(row)) return false;
+    const isSkipped = (endMs: number): boolean =>
+      endMs < buckets.periodEndMs(row) && buckets.clock.hasJumpedOver(endMs, nowMs);
+    if (saved.used > 0 && isSkipped(saved.periodEndMs)) return true;
+    return saved.skipped?.some(({ endMs }) => isSkipped(endMs)) === true;
   }
 
   /**
-   * Returns the records that count again if the clock is set to `wallMs`, by bucket. Omits the budgets that have changed
-   * since the jump.
+   * Returns the records that count again if the clock is set to `wallMs`, by bucket. Unlike skipped usage, they include
+   * the leases of a hub. Omits the budgets that have changed since the jump.
    */
   findRevived(nowMs: number, wallMs: number): Map<BucketIndex, SavedUsage> {
     const revived = new Map<BucketIndex, SavedUsage>();

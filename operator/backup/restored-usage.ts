@@ -53,6 +53,8 @@ export function toRestoredUsage(
       ...(percent === 0 ? { ...running, used } : withGap({ ...running, used }, gap)),
       wallMs,
       idleEnd,
+      // `used` includes the skipped usage of this period.
+      skipped: undefined,
     };
   });
 }

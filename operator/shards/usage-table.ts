@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto';
 import { isSetBack } from '../../core/bucket/budget-period.ts';
 import { isChunk, isChunkAccounts } from '../../core/bucket/chunk.ts';
-import { isExtras } from '../../core/budgets/change-extras.ts';
+import { isExtras, isSkippedUsage } from '../../core/budgets/change-extras.ts';
 import { addUpSpellings, findSpellings } from '../../core/budgets/tool-spellings.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import type { BucketName, DueUsage, UsageRecord } from '../../core/key/durable-usage.ts';
@@ -180,6 +180,7 @@ const OPTIONAL = {
   extras: isExtras,
   idleEnd: isIdleEnd,
   setBack: isSetBack,
+  skipped: isSkippedUsage,
   needed: Number.isFinite,
   chunk: isChunk,
   accounts: isChunkAccounts,

@@ -1,8 +1,8 @@
 // Converts between usage records and the rows of the table `bucket_use`.
 
-import { isSetBack, type SetBack } from '../../../core/bucket/budget-period.ts';
+import { isSetBack } from '../../../core/bucket/budget-period.ts';
 import type { IdleEnd } from '../../../core/bucket/saved-usage.ts';
-import { isExtras } from '../../../core/budgets/change-extras.ts';
+import { isExtras, isSkippedUsage } from '../../../core/budgets/change-extras.ts';
 import { isIdleEnd } from '../../../core/chain/idle-budgets.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -35,7 +35,7 @@ export function findRecord(file: SqliteFile, name: BucketName): UsageRecord | un
 
 /** The values of a row, in the order of its columns. */
 export function toRow(record: UsageRecord): (string | number | null)[] {
-  const { payer, used, wallMs, mostAllowed, periodEndMs, needed } = record;
+  const { payer, used, wallMs, mostAllowed, periodEndMs, needed, setBack, skipped } = record;
   // Save the period's end time along with the top-ups and the need, because an older Flyball version may move the row to the next
   // period.
   const extras =
@@ -44,18 +44,8 @@ export function toRow(record: UsageRecord): (string | number | null)[] {
       : null;
   const savedMs = Math.floor(wallMs);
   const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
-  const setBack = record.setBack ? JSON.stringify({ savedMs, setBack: record.setBack }) : null;
-  return [
-    ...toBucketValues(record),
-    payer,
-    used,
-    savedMs,
-    mostAllowed,
-    periodEndMs,
-    extras,
-    idleEnd,
-    setBack,
-  ];
+  const jumps = (setBack ?? skipped) ? JSON.stringify({ savedMs, setBack, skipped }) : null;
+  return [...toBucketValues(record), payer, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd, jumps];
 }
 
 /**
@@ -76,7 +66,6 @@ export function parseRecord(row: Row): UsageRecord | undefined {
     numbers;
   if (key === undefined || numbers.some(Number.isNaN) || used < 0) return undefined;
   const idleEnd = parseIdleEnd(row.idle_end, wallMs);
-  const setBack = parseSetBack(row.set_back, wallMs);
   return {
     ruleId: String(row.rule_id),
     kind: row.kind as BucketName['kind'], // The table schema guarantees this.
@@ -88,7 +77,7 @@ export function parseRecord(row: Row): UsageRecord | undefined {
     periodEndMs,
     ...parseExtras(row.extras, periodEndMs),
     ...(idleEnd && { idleEnd }),
-    ...(setBack && { setBack }),
+    ...parseJumps(row.set_back, wallMs),
   };
 }
 
@@ -108,10 +97,11 @@ function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
   return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
 }
 
-/** Parses the saved `SetBack`. Returns undefined if an older version has since written the row. */
-function parseSetBack(text: unknown, wallMs: number): SetBack | undefined {
-  const { savedMs, setBack } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
-  return savedMs === wallMs && isSetBack(setBack) ? setBack : undefined;
+/** Parses what clock jumps have left. Returns nothing if an older version has since written the row. */
+function parseJumps(text: unknown, wallMs: number): Pick<UsageRecord, 'setBack' | 'skipped'> {
+  const { savedMs, setBack, skipped } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
+  if (savedMs !== wallMs) return {};
+  return { ...(isSetBack(setBack) && { setBack }), ...(isSkippedUsage(skipped) && { skipped }) };
 }
 
 function parseKey(text: string): readonly string[] | undefined {

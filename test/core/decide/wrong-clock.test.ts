@@ -117,6 +117,46 @@ describe.each([
     expect([machine.spendOn(0), machine.spendOn(1)]).toEqual([1, 5]);
   });
 
+  it.each([
+    ['a day ahead', [1], 1],
+    ['a year ahead', [365], 1],
+    ['ahead, and then further ahead', [365, 400], 0],
+    ['ahead over a midnight', [365, 365.5], 0],
+    // The step forward to day 0 looks like a new period, so only the usage of day 0 itself counts.
+    ['ahead, and then corrected too far', [365, -3], 2],
+  ])('keeps the usage of a key that is used while the clock is %s', (_, days, most) => {
+    const machine = new Machine(restarts);
+    const spend = (day: number, calls?: number): number => {
+      const spent = machine.spendOn(day, calls);
+      machine.saveExact();
+      return spent;
+    };
+    expect([spend(0, 3), ...days.map((day) => spend(day, 1))]).toEqual([3, ...days.map(() => 1)]);
+    expect(spend(0)).toBe(most);
+  });
+
+  it('does not forget today while the clock wrongly shows yesterday, and reports the wait accurately', () => {
+    const machine = new Machine(restarts);
+    expect([machine.spendOn(0, 2), machine.spendOn(1), machine.spendOn(0)]).toEqual([2, 5, 0]);
+    expect(machine.waitMs).toBeGreaterThanOrEqual(36 * HOUR_MS);
+    expect([1, 2].map((day) => machine.spendOn(day))).toEqual([0, 5]);
+  });
+
+  it('allows a day no more than its limit, however often the clock jumps ahead and returns', async () => {
+    const steps = fc.array(fc.tuple(fc.constantFrom(0, 1, 2, 365), fc.nat(6)), { maxLength: 12 });
+    await fc.assert(
+      fc.property(steps, (given) => {
+        const machine = new Machine(restarts);
+        let spent = 0;
+        for (const [day, calls] of given) {
+          const passed = machine.spendOn(day, calls);
+          if (day === 0) spent += passed;
+        }
+        expect(spent).toBeLessThanOrEqual(5);
+      }),
+    );
+  });
+
   it('resets at most two extra times, however the clock jumps', async () => {
     await fc.assert(
       fc.property(fc.array(fc.integer({ min: 2, max: 30 }), { maxLength: 12 }), (jumps) => {
@@ -207,4 +247,16 @@ it("sidecar shares are charged once, however often the owner's clock jumps", () 
   expect(spent).toBeGreaterThan(360);
   expect(spent).toBeLessThanOrEqual(400);
   expect(spentOn(1, 10_000)).toBeGreaterThan(50);
+});
+
+it.each([1, 365])("sidecars get no second budget after the owner's clock was %i days ahead", (day) => {
+  const world = new SharedWorld({ seed: 1, rule: createBudget(400), sidecars: 2 });
+  const spentOn = (ahead: number, ms: number): number => {
+    world.ownerClockAheadMs = ahead * DAY_MS;
+    return world.run(ms).filter(({ reason }) => reason === '').length;
+  };
+  for (const at of [0, 1]) world.keepCalling(at, 20);
+  const spent = spentOn(0, 3_000) + spentOn(day, 1_000) + spentOn(0, 60_000);
+  expect(spent).toBeGreaterThan(300);
+  expect(spent).toBeLessThanOrEqual(400);
 });
