@@ -374,6 +374,7 @@ export class ControlReplica implements ClaimUser {
     return new OwnedShards({
       store,
       history: history.reader,
+      clusterLabels: this.#options.clusterLabels,
       clock,
       log,
       metrics,

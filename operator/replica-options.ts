@@ -1,5 +1,6 @@
 // The options that a control plane replica and its parts share.
 
+import type { ClusterLabels } from '../core/budgets/selected-rows.ts';
 import type { BudgetShares } from '../core/lease/owner/hourly-usage.ts';
 import type { ToCommand } from '../core/notices/notice.ts';
 import type { MissedPod } from '../core/notices/sidecar-notices.ts';
@@ -35,6 +36,8 @@ export type ControlReplicaOptions = AdminListener & {
   readonly budgetShares?: BudgetShares;
   /** Lists agent pods. Set only for an operator. */
   readonly agentPods?: (() => readonly RecordedPod[]) | undefined;
+  /** Returns the labels of namespaces and pods, and throws while they are unknown. Set only for an operator. */
+  readonly clusterLabels?: (() => ClusterLabels) | undefined;
   /** Lists the running pods that lack a requested sidecar. Set only for an operator. */
   readonly missedPods?: (() => readonly MissedPod[]) | undefined;
   /** The labels of the sidecars' pods. Without it, sidecars keep their own labels. */

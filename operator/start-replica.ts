@@ -43,7 +43,7 @@ import type { Store } from './store/store.ts';
 /** The dependencies of a replica. */
 export type ReplicaParts = Pick<
   ControlReplicaOptions,
-  'onBudgetLoss' | 'onAdminEvent' | 'onActivity' | 'onRunaway' | 'workloadOf' | 'podLabels'
+  'onBudgetLoss' | 'onAdminEvent' | 'onActivity' | 'onRunaway' | 'workloadOf' | 'podLabels' | 'clusterLabels'
 > & {
   /** The replica takes ownership of this dependency, and closes it on shutdown. */
   readonly store: Store;

@@ -89,9 +89,8 @@ export function toPastUsage(rule: LimitRule, rows: readonly HistoryRow[]): PastU
 }
 
 /** The parts whose values the rule compares or uses in its keys. */
-function partsOf({ per, match, appliesToTenant }: LimitRule): KeyPart[] {
+function partsOf({ per, match }: LimitRule): KeyPart[] {
   const parts = [...per, ...(Object.keys(match.keys ?? {}) as CustomPart[])]; // `Object.keys` returns plain strings.
-  if (appliesToTenant !== undefined) parts.push('tenant');
   if (match.agents !== undefined) parts.push('agent');
   if (match.tools !== undefined) parts.push('tool');
   if (match.models !== undefined) parts.push('model');

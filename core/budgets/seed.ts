@@ -6,10 +6,10 @@
 import { periodAt } from '../common/calendar.ts';
 import { isNonNegativeInteger, mapOf } from '../common/plain-value.ts';
 import type { HistoryQuery, HistoryRow } from '../history/usage-history.ts';
-import { type LimitRule, selects } from '../policy/plan.ts';
+import type { LimitRule } from '../policy/plan.ts';
 import type { Policy } from '../policy/policy.ts';
-import { NAMESPACE_NAME_LABEL } from '../policy/value/selector.ts';
 import { type PastUsage, toPastQuery, toPastUsage } from './past-usage.ts';
+import { type ClusterLabels, readsLabels, selectRows } from './selected-rows.ts';
 
 export type Seed = {
   readonly ruleId: string;
@@ -20,7 +20,12 @@ export type Seed = {
 };
 
 /** A budget of a control plane, and the policy that selects its agents. */
-export type PolicyBudget = { readonly policy: Policy; readonly rule: LimitRule };
+export type PolicyBudget = {
+  readonly policy: Policy;
+  readonly rule: LimitRule;
+  /** Returns the present labels, and throws while they are unknown. Undefined outside a cluster. */
+  readonly cluster?: (() => ClusterLabels) | undefined;
+};
 
 /** The seed of a budget that starts from its saved usage alone. */
 export function toEmptySeed(ruleId: string): Seed {
@@ -29,23 +34,36 @@ export function toEmptySeed(ruleId: string): Seed {
 
 /**
  * Returns the query for a budget's seed, or undefined if the history cannot tell what the budget would have counted. In
- * addition to the cases of `toPastQuery`, the history has neither the labels that selectors read, apart from the name of
- * the namespace, nor the calls of other clusters.
+ * addition to the cases of `toPastQuery`, the history lacks the calls of other clusters. Outside a cluster, the labels
+ * that selectors read are unknown too, because only each sidecar has its own.
  */
-export function toSeedQuery(budget: PolicyBudget, wallMs: number): HistoryQuery | undefined {
-  const { namespace, selector, namespaceSelector } = budget.policy;
-  const readsLabels =
-    selector.length > 0 || namespaceSelector.some(({ key }) => key !== NAMESPACE_NAME_LABEL);
-  if (readsLabels || budget.rule.spansClusters) return undefined;
-  const query = toPastQuery(toHistoryRule(budget), wallMs);
-  return query && (namespace === undefined ? query : { ...query, where: { namespace: [namespace] } });
+export function toSeedQuery(
+  { policy, rule, cluster }: PolicyBudget,
+  wallMs: number,
+): HistoryQuery | undefined {
+  if (rule.spansClusters || (cluster === undefined && readsLabels(policy))) return undefined;
+  const query = toPastQuery(splitByUser(rule), wallMs);
+  if (query === undefined) return undefined;
+  const { namespace, selector, namespaceSelector } = policy;
+  const by = new Set(query.by);
+  if (selector.length + namespaceSelector.length > 0) by.add('namespace');
+  if (selector.length > 0) by.add('agent');
+  return { ...query, by: [...by], ...(namespace !== undefined && { where: { namespace: [namespace] } }) };
 }
 
-/** Builds the seed from the rows that `toSeedQuery` selected at `wallMs`. */
-export function toSeed(budget: PolicyBudget, rows: readonly HistoryRow[], wallMs: number): Seed {
-  const { id, shape } = budget.rule;
+/**
+ * Builds the seed from the rows that `toSeedQuery` selected at `wallMs`.
+ * @throws The errors of `budget.cluster`.
+ */
+export function toSeed(
+  { policy, rule, cluster }: PolicyBudget,
+  rows: readonly HistoryRow[],
+  wallMs: number,
+): Seed {
+  const { id, shape } = rule;
   if (shape.calendar === undefined) return toEmptySeed(id);
-  const usage = toPastUsage(toHistoryRule(budget), rows);
+  const selected = selectRows(policy, rows, readsLabels(policy) ? cluster?.() : undefined);
+  const usage = toPastUsage(splitByUser(rule), selected);
   return { ruleId: id, periodEndMs: periodAt(shape.calendar, wallMs).endMs, usage };
 }
 
@@ -53,14 +71,6 @@ export function toSeed(budget: PolicyBudget, rows: readonly HistoryRow[], wallMs
 export function splitByUser(rule: LimitRule): LimitRule {
   const isSplit = rule.per.includes('session') && !rule.per.includes('user');
   return isSplit ? { ...rule, per: [...rule.per, 'user'] } : rule;
-}
-
-function toHistoryRule({ policy, rule }: PolicyBudget): LimitRule {
-  const split = splitByUser(rule);
-  if (policy.namespace === undefined && policy.namespaceSelector.length === 0) return split;
-  const appliesToTenant = (tenant: string): boolean =>
-    selects(policy, { labels: {}, namespaceLabels: { [NAMESPACE_NAME_LABEL]: tenant } }, 'cluster');
-  return { ...split, appliesToTenant };
 }
 
 /** Parses a seed from JSON data, in which Infinity is null. Returns undefined if the data is invalid. */

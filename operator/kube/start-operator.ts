@@ -198,8 +198,9 @@ function openWatches(
 function toPodLists(
   watch: ClusterWatch,
   settings: OperatorSettings,
-): Pick<ReplicaParts, 'agentPods' | 'missedPods'> {
+): Pick<ReplicaParts, 'agentPods' | 'clusterLabels' | 'missedPods'> {
   return {
+    clusterLabels: () => watch.clusterLabels(),
     agentPods: () => watch.agentPods(),
     // The chart's webhooks exclude the operators' own namespace.
     missedPods: () => watch.missedPods().filter(({ namespace }) => namespace !== settings.namespace),

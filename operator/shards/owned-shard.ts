@@ -37,6 +37,7 @@ export type OwnedShardOptions = {
   readonly ownership: Ownership;
   readonly store: Store;
   readonly history: ShardSeedsOptions['history'];
+  readonly clusterLabels?: ShardSeedsOptions['clusterLabels'];
   readonly clusters?: HubPlace['clusters'];
   readonly hubLink?: HubPlace['hubLink'];
   readonly budgetShares: BudgetShares | undefined;

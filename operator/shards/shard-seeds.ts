@@ -18,6 +18,7 @@ export type ShardSeedsOptions = {
   readonly ownership: Ownership;
   readonly store: Store;
   readonly history: Pick<HistoryReader, 'query'>;
+  readonly clusterLabels?: PolicyBudget['cluster'];
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -61,7 +62,7 @@ export class ShardSeeds {
 
   /** Notes which budgets are new or removed. Returns the rules without the budgets that wait for a seed. */
   select(plan: ShardPlan): SeededRules {
-    const budgets = budgetsOf(plan);
+    const budgets = budgetsOf(plan, this.#options.clusterLabels);
     for (const id of this.#seeds.keys()) if (!budgets.has(id)) this.#set(id, undefined);
     for (const id of this.#waiting.keys()) if (!budgets.has(id)) this.#waiting.delete(id);
     for (const budget of budgets.values()) this.#track(budget);
@@ -159,14 +160,17 @@ export class ShardSeeds {
   }
 }
 
-function budgetsOf({ policySet, policies }: ShardPlan): ReadonlyMap<string, PolicyBudget> {
+function budgetsOf(
+  { policySet, policies }: ShardPlan,
+  cluster: PolicyBudget['cluster'],
+): ReadonlyMap<string, PolicyBudget> {
   const budgets = new Map<string, PolicyBudget>();
   for (const rule of policySet.rules) {
     if (rule.shape.calendar === undefined) continue;
     const policy = policies.find(
       ({ namespace, name }) => name === rule.policy && namespace === rule.namespace,
     );
-    if (policy !== undefined) budgets.set(rule.id, { policy, rule });
+    if (policy !== undefined) budgets.set(rule.id, { policy, rule, cluster });
   }
   return budgets;
 }

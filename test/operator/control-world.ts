@@ -37,6 +37,7 @@ export type StartOptions = {
   readonly access?: SidecarAccess;
   readonly podLabels?: LabelSource;
   readonly agentPods?: ReplicaParts['agentPods'];
+  readonly clusterLabels?: ReplicaParts['clusterLabels'];
   readonly scrapeClock?: ReplicaParts['scrapeClock'];
   readonly log?: Log;
   readonly settings?: Partial<ReplicaSettings & AccessSettings>;
@@ -63,7 +64,16 @@ export class ControlWorld {
   /** Starts another replica, with either a folder of these policies (YAML documents) or another policy source. */
   async start(
     policies: string | PolicySource,
-    { store, access, podLabels, scrapeClock, log = SILENT, settings, agentPods }: StartOptions = {},
+    {
+      store,
+      access,
+      podLabels,
+      scrapeClock,
+      log = SILENT,
+      settings,
+      agentPods,
+      clusterLabels,
+    }: StartOptions = {},
   ): Promise<WorldReplica> {
     const directory = createTextSource(typeof policies === 'string' ? policies : '');
     const name = `replica-${this.#replicas.length + 1}`;
@@ -75,6 +85,7 @@ export class ControlWorld {
       source: typeof policies === 'string' ? directory : policies,
       podLabels,
       agentPods,
+      clusterLabels,
       clock,
       scrapeClock,
       log,

@@ -1,10 +1,12 @@
 // Watches the pods and namespaces of the cluster.
 
+import type { ClusterLabels } from '../../../core/budgets/selected-rows.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { MissedPod } from '../../../core/notices/sidecar-notices.ts';
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { within } from '../../../lib/runtime/wait.ts';
 import type { PodLabels } from '../../../lib/wire/pod-labels.ts';
 import type { RecordedPod } from '../../agent-records.ts';
@@ -102,6 +104,13 @@ export class ClusterWatch implements LabelSource {
       const isActive = pod.isRunning && !isStarting(pod.startup, wallMs);
       return [{ ...pod, ...workload, namespaceLabels, isActive }];
     });
+  }
+
+  /** @throws Problem (UNAVAILABLE) until the pods and namespaces have been listed. */
+  clusterLabels(): ClusterLabels {
+    if (!this.isSynced) throw new Problem('UNAVAILABLE', 'the pods and namespaces have not been listed yet');
+    const pods = this.agentPods().filter(({ isInjected, isGateway }) => isInjected || isGateway);
+    return { namespaces: this.namespaceLabels, pods };
   }
 
   /** The running pods that have no sidecar, and would get one if they were created now. */

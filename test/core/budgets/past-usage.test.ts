@@ -142,11 +142,6 @@ describe('keys', () => {
 });
 
 describe('matching', () => {
-  it('counts only the namespaces that the rule applies to', () => {
-    const rule = { ...budgetOf(), appliesToTenant: (tenant: string) => tenant !== 'other' };
-    expect(usageOf(rule, {}, { namespace: 'other' }, { namespace: OTHERS })).toEqual({ '': 100 });
-  });
-
   it.each([
     [['LLM'], 1],
     [['Tool'], 10],

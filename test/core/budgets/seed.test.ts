@@ -50,8 +50,51 @@ describe('which calls count', () => {
       plan({}, { namespaceSelector: { matchLabels: { a: 'b' } } }),
     ],
     ['scope AllClusters', plan({ budget: { limit: 10, period: 'Day', scope: 'AllClusters' } }, {})],
-  ])('the history cannot tell for %s', (_, budget) => {
+  ])('without the labels of a cluster, the history cannot tell for %s', (_, budget) => {
     expect(toSeedQuery(budget, 0)).toBeUndefined();
+  });
+});
+
+describe('in a cluster', () => {
+  const podOf = (agent: string, team?: string, more = {}) => ({
+    namespace: 'agents',
+    agent,
+    labels: team === undefined ? {} : { team },
+    ...more,
+  });
+  const cluster = {
+    namespaces: new Map([
+      ['agents', { tier: 'gold' }],
+      ['idle', { tier: 'gold' }],
+      ['edge', {}],
+    ]),
+    pods: [
+      ...[podOf('red', 'red'), podOf('blue', 'blue'), podOf('mixed', 'red'), podOf('mixed'), podOf('bare')],
+      podOf('pool', 'red', { claim: { names: { agent: 'claimed' } } }),
+      podOf('red', 'blue', { namespace: 'idle' }),
+      podOf('gateway', 'red', { namespace: 'edge', isGateway: true }),
+    ],
+  };
+  const callers = [
+    ...['red', 'blue', 'mixed', 'bare', 'gone', 'claimed', '(others)'].map((agent) => `agents/${agent}`),
+    ...['idle/red', 'edge/caller', 'deleted/red', '(others)/red'],
+  ];
+  const lacks = (key: string) => ({ matchExpressions: [{ key, operator: 'DoesNotExist' }] });
+
+  it.each([
+    [{ selector: { matchLabels: { team: 'red' } } }, ['agents/red', 'agents/claimed', 'edge/caller']],
+    [{ selector: lacks('team') }, ['agents/bare']],
+    [{ namespaceSelector: { matchLabels: { tier: 'gold' } } }, callers.slice(0, 8)],
+    [{ namespaceSelector: lacks('tier') }, ['edge/caller']],
+    [{ selector: { matchLabels: { team: 'red' } }, namespaceSelector: lacks('tier') }, ['edge/caller']],
+  ])('%j counts only the callers that it certainly selects', (spec, expected) => {
+    const budget = { ...plan({}, spec), cluster: () => cluster };
+    const counted = callers.filter((caller) => {
+      const [namespace = '', agent = ''] = caller.split('/');
+      return toSeed(budget, [rowOf(1, { namespace, agent })], 0).usage.length > 0;
+    });
+    expect(counted).toEqual(expected);
+    expect(toSeedQuery(budget, 0)?.by).toEqual('selector' in spec ? ['namespace', 'agent'] : ['namespace']);
   });
 });
 

@@ -104,6 +104,27 @@ it.each([
   expect(await spend(10)).toBe(4);
 });
 
+it("a budget with a selector starts from the selected agents' history, once their pods are known", async () => {
+  let isSynced = false;
+  const podOf = (agent: string, team: string) => ({ namespace: 'default', agent, labels: { team } });
+  const clusterLabels = () => {
+    if (!isSynced) throw new Problem('UNAVAILABLE', 'the pods are not known yet');
+    return { namespaces: new Map(), pods: [podOf('coder', 'red'), podOf('writer', 'blue')] };
+  };
+  await start(UNLIMITED, { clusterLabels });
+  const startAgent = (agent: string, team: string) =>
+    startControlled([replica.address], {
+      workload: { agent, pod: agent },
+      settings: { labels: new Map([['team', team]]) },
+    });
+  const [coder, writer] = [await startAgent('coder', 'red'), await startAgent('writer', 'blue')];
+  await Promise.all([spend(6, {}, coder), spend(3, {}, writer)]);
+  await edit(policyOf([budgetOf('Day')], '  selector: {matchLabels: {team: red}}\n'));
+  isSynced = true;
+  await advance(10_000);
+  expect(await spend(10, {}, coder)).toBe(4);
+});
+
 it('a budget that comes back counts the calls that were made without it, once', async () => {
   await start(DAILY);
   await spend(3);

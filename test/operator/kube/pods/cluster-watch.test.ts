@@ -89,4 +89,5 @@ it.each<[string, object, { metadata?: object; spec?: object; status?: object }, 
   const missed = isMissed ? [{ namespace: 'agents', name: 'one', agent: 'one', owner: 'pod/one' }] : [];
   expect(watch.missedPods()).toMatchObject(missed);
   expect(watch.agentPods()).toMatchObject(missed.map((each) => ({ ...each, isActive: true })));
+  expect(watch.clusterLabels().pods).toEqual([]);
 });
