@@ -9,7 +9,7 @@ import type { Resource } from '../api/resource.ts';
 export const ROUND_MS = 5_000;
 export const WRITES_PER_ROUND = 10;
 
-/** A status is not confirmed again within this time. */
+/** A status is not confirmed again within this time, unless Shadow mode has a new result. */
 export const CONFIRM_EVERY_MS = 20_000;
 
 const FRESH_MS = 60_000;

@@ -47,10 +47,10 @@ type FullestLimits = ReadonlyMap<string, PolicyUsage>;
 export class StatusConfirmer {
   readonly #options: StatusConfirmerOptions;
   /**
-   * When each policy was last processed, by UID. Rejected writes count too, so that one policy cannot starve the
-   * others.
+   * When each policy was last processed, and with which `WouldDeny` message, by UID. Rejected writes count too, so that
+   * one policy cannot starve the others.
    */
-  readonly #processedAtMs = new Map<string, number>();
+  readonly #processed = new Map<string, { readonly atMs: number; readonly shadow: string | undefined }>();
   #usage: { readonly limits: FullestLimits; readonly atMs: number } | undefined;
 
   constructor(options: StatusConfirmerOptions) {
@@ -69,18 +69,12 @@ export class StatusConfirmer {
     const view = this.#options.view();
     if (view === undefined) return;
     const wallMs = this.#options.clock.wallMs();
-    const chosen = choose(this.#findDue(view), limits, (policy) => isCorrect(policy, view, wallMs));
-    const writes = chosen.map((policy) =>
-      this.#write(
-        policy,
-        toConfirmation(
-          policy,
-          limits.get(policyLabel(policy)),
-          this.#options.shadow.conditionOf(policy),
-          wallMs,
-        ),
-      ),
+    const chosen = choose(
+      this.#findDue(view),
+      (policy) => hasNewUsage(policy, limits) || this.#hasNewShadowResult(policy),
+      (policy) => isCorrect(policy, view, wallMs),
     );
+    const writes = chosen.map((policy) => this.#write(policy, limits.get(policyLabel(policy)), wallMs));
     for (const result of await Promise.allSettled(writes))
       if (result.status === 'rejected') throw result.reason;
   }
@@ -92,13 +86,17 @@ export class StatusConfirmer {
   #findDue(view: ClusterView | undefined): readonly PolicyResource[] {
     if (view === undefined) return [];
     const uids = new Set(view.policies.map(({ uid }) => uid));
-    for (const uid of this.#processedAtMs.keys()) if (!uids.has(uid)) this.#processedAtMs.delete(uid);
+    for (const uid of this.#processed.keys()) if (!uids.has(uid)) this.#processed.delete(uid);
     const nowMs = this.#options.clock.nowMs();
     const waitOf = ({ uid }: PolicyResource): number =>
-      nowMs - (this.#processedAtMs.get(uid) ?? Number.MIN_SAFE_INTEGER);
+      nowMs - (this.#processed.get(uid)?.atMs ?? Number.MIN_SAFE_INTEGER);
     return view.policies
-      .filter((policy) => waitOf(policy) >= CONFIRM_EVERY_MS)
+      .filter((policy) => this.#hasNewShadowResult(policy) || waitOf(policy) >= CONFIRM_EVERY_MS)
       .sort((a, b) => waitOf(b) - waitOf(a) || confirmedMsOf(a.status) - confirmedMsOf(b.status));
+  }
+
+  #hasNewShadowResult(policy: PolicyResource): boolean {
+    return this.#options.shadow.conditionOf(policy)?.message !== this.#processed.get(policy.uid)?.shadow;
   }
 
   /**
@@ -113,17 +111,19 @@ export class StatusConfirmer {
     return this.#usage.limits;
   }
 
-  async #write(policy: PolicyResource, status: Resource): Promise<void> {
+  async #write(policy: PolicyResource, usage: PolicyUsage | undefined, wallMs: number): Promise<void> {
     const { client, clock } = this.#options;
+    const shadow = this.#options.shadow.conditionOf(policy);
+    const status = toConfirmation(policy, usage, shadow, wallMs);
     const apply = (path: string, body: Resource) => client.apply(path, body, FIELD_MANAGER);
-    this.#processedAtMs.set(policy.uid, clock.nowMs());
+    this.#processed.set(policy.uid, { atMs: clock.nowMs(), shadow: shadow?.message });
     try {
       await applyStatus({ apply }, policy, status, policy.resourceVersion);
     } catch (error) {
       const { code } = toProblem(error);
       if (code !== 'CONFLICT' && code !== 'NOT_FOUND') throw error;
       // The policy has changed or is gone. If it still exists, the next round checks it again.
-      this.#processedAtMs.delete(policy.uid);
+      this.#processed.delete(policy.uid);
     }
   }
 }
@@ -142,18 +142,19 @@ function toConfirmation(
   };
 }
 
-/** Selects the policies for one round. Up to half of them may skip the queue, because their usage has changed. */
+function hasNewUsage(policy: PolicyResource, limits: FullestLimits): boolean {
+  const shown = Number(mapOf(policy.status.fullestLimit).usedPercent ?? 0);
+  const { usedPercent = shown, exhausted = [] } = limits.get(policyLabel(policy)) ?? {};
+  const isShownExhausted = conditionOf(policy.status, BUDGET_EXHAUSTED).status === 'True';
+  return Math.abs(usedPercent - shown) >= URGENT_POINTS || isShownExhausted !== exhausted.length > 0;
+}
+
+/** Selects the policies for one round. Up to half of them may skip the queue, because they are urgent. */
 function choose(
   due: readonly PolicyResource[],
-  limits: FullestLimits,
+  isUrgent: (policy: PolicyResource) => boolean,
   canConfirm: (policy: PolicyResource) => boolean,
 ): readonly PolicyResource[] {
-  const isUrgent = (policy: PolicyResource): boolean => {
-    const shown = Number(mapOf(policy.status.fullestLimit).usedPercent ?? 0);
-    const { usedPercent = shown, exhausted = [] } = limits.get(policyLabel(policy)) ?? {};
-    const isShownExhausted = conditionOf(policy.status, BUDGET_EXHAUSTED).status === 'True';
-    return Math.abs(usedPercent - shown) >= URGENT_POINTS || isShownExhausted !== exhausted.length > 0;
-  };
   const urgent = due.filter(isUrgent).slice(0, WRITES_PER_ROUND / 2);
   const chosen: PolicyResource[] = [];
   // Check only as many policies as needed, because each check reads all of a policy's pods.

@@ -156,12 +156,12 @@ it('a team member sees Shadow results with describe, and why a user was denied a
     /BUDGET_EXHAUSTED +team-a\/team\/daily +1 /,
   );
   await shown('events', /Normal +UserLimited +Pod\/support-1 /);
-  // The first read of the history precedes the calls, and the fourth confirmation after it shows the second read.
+  // The first read of the history may precede the calls. The next is a minute later, by the third confirmation.
   const describe = () => paste('kubectl describe frlp team -n team-a', as('member'));
   const confirmedAt = (text: string) => /Last Confirmed Time: +(\S+)/.exec(text)?.[1];
   const result = /would have denied 2 calls: 2 by limit trial/;
-  let policy = await describe();
-  for (let left = 5; left > 0 && !result.test(policy); left -= 1) {
+  let policy = await shown('describe frlp team', /would have denied/);
+  for (let left = 3; left > 0 && !result.test(policy); left -= 1) {
     const last = confirmedAt(policy);
     policy = await until(describe, (text) => confirmedAt(text) !== last);
   }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { mapOf } from '../../../../core/common/plain-value.ts';
+import { listOf, mapOf } from '../../../../core/common/plain-value.ts';
 import type { KeyView } from '../../../../core/view/limit-view.ts';
 import { Problem } from '../../../../lib/runtime/problem.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
@@ -27,6 +27,9 @@ const EMPTY: ClusterView = {
 
 const CORRECT = readPolicy(allow(1), toPolicyStatus(readPolicy(allow(1)), EMPTY, 0));
 
+const toShadowCondition = (message: string): StatusCondition =>
+  toCondition(CORRECT, 'WouldDeny', { status: 'True', reason: 'ShadowDenials', message }, 0);
+
 /** Policies p0, p1, … whose statuses are correct, and an operator that confirms them. */
 class World {
   readonly clock = new VirtualClock();
@@ -37,6 +40,8 @@ class World {
   readonly used = new Map<string, number>();
   readonly rejected = new Map<string, Problem>();
   shadow: StatusCondition | undefined;
+  /** The only policy that has the condition `shadow`. By default all have it. */
+  inShadow: string | undefined;
   isCurrent = true;
   onUsageRead = (): void => undefined;
   confirmer = this.createConfirmer();
@@ -56,7 +61,12 @@ class World {
       const name = String(mapOf(metadata).name);
       this.writes.push(name);
       if (this.rejected.has(name)) throw this.rejected.get(name);
-      this.setStatus(name, mapOf(status));
+      // As in server-side apply, the conditions of the other field manager stay.
+      const { conditions: own, ...fields } = mapOf(status);
+      const others = listOf(this.statusOf(name).conditions).filter(
+        (each) => mapOf(each).type !== 'WouldDeny',
+      );
+      this.setStatus(name, { ...fields, conditions: [...others, ...listOf(own)] });
       return {};
     };
     const view = () => (this.isCurrent ? { ...EMPTY, policies: [...this.policies.values()] } : undefined);
@@ -64,7 +74,7 @@ class World {
       client: { apply },
       clock: this.clock,
       fullest: { read },
-      shadow: { conditionOf: () => this.shadow },
+      shadow: { conditionOf: ({ name }) => ((this.inShadow ?? name) === name ? this.shadow : undefined) },
       view,
     });
   }
@@ -103,16 +113,34 @@ describe('status confirmation', () => {
     expect(world.writes.length).toBe(writes);
   });
 
-  it('writes the results of Shadow mode', async () => {
+  it('writes new results of Shadow mode in the next round, and only once', async () => {
     const world = new World(1);
-    world.shadow = toCondition(
-      CORRECT,
-      'WouldDeny',
-      { status: 'True', reason: 'ShadowDenials', message: '' },
-      0,
-    );
-    await world.run(20);
-    expect(world.statusOf('p0').conditions).toEqual([world.shadow]);
+    await world.run(5);
+    for (const message of ['1 call', '2 calls']) {
+      world.shadow = toShadowCondition(message);
+      await world.run(5);
+      expect(world.statusOf('p0').conditions).toContainEqual(world.shadow);
+    }
+    await world.run(15);
+    expect(world.writes).toHaveLength(3);
+  });
+
+  it('reaches every policy at the same cost, even while the results of Shadow mode keep changing', async () => {
+    const world = new World(300);
+    for (let round = 0; round < 120; round++) {
+      world.shadow = toShadowCondition(`${round} calls`);
+      await world.run(5);
+    }
+    expect([world.overdue, new Set(world.writes).size, world.writes.length]).toEqual([[], 300, 1_200]);
+  });
+
+  it("shows a new result of Shadow mode without waiting for the policy's turn", async () => {
+    const world = new World(300);
+    await world.run(150);
+    const last = world.writes.at(-1) ?? '';
+    [world.shadow, world.inShadow] = [toShadowCondition('1 call'), last];
+    await world.run(5);
+    expect(world.statusOf(last).conditions).toContainEqual(world.shadow);
   });
 
   it('keeps 100 policies confirmed within a minute', async () => {
