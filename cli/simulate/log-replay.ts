@@ -15,7 +15,7 @@ import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/re
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { createClientHolds, toRepeatable } from './client-holds.ts';
-import { hasTime } from './observed-log.ts';
+import { hasTime, MAX_LATE_MS } from './observed-log.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 
 export type ReplayOptions = {
@@ -54,11 +54,6 @@ export type Replay = {
    */
   readonly reach: LimitScope;
 };
-
-/**
- * The tolerance for out-of-order calls. A call that is at most this late is still replayed. A later call is skipped.
- */
-const MAX_LATE_MS = 60_000;
 
 const NO_ARGUMENTS = {};
 

@@ -17,6 +17,8 @@ export type ObservedLog = {
   readonly denied: number;
   /** Calls of tenants beyond MAX_TENANTS. */
   readonly tenantsLeftOut: number;
+  /** Allowed calls that are skipped, because they were logged far out of order. */
+  readonly outOfOrder: number;
 };
 
 /**
@@ -27,6 +29,9 @@ const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
 
 const MAX_TENANTS = 16;
 
+/** A call that is logged more than this much later than its time is skipped. */
+export const MAX_LATE_MS = 60_000;
+
 /** Whether the line's timestamp is in the valid range. A corrupt line may have an out-of-range timestamp. */
 export function hasTime({ ts }: LogLine): boolean {
   return ts >= 0 && ts < Date.UTC(9000, 0);
@@ -35,7 +40,7 @@ export function hasTime({ ts }: LogLine): boolean {
 /** Reads the entire log in bounded memory. */
 export async function observeLog(batches: AsyncIterable<readonly LogLine[]>): Promise<ObservedLog> {
   const profiles = new Map<string, UsageProfile>();
-  const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0 };
+  const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0, outOfOrder: 0 };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {
     const { tenant } = joined.call;
     const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UsageProfile() : undefined);
@@ -46,12 +51,18 @@ export async function observeLog(batches: AsyncIterable<readonly LogLine[]>): Pr
     profiles.set(tenant, profile);
     profile.add(joined);
   });
+  let latestCallMs = 0;
+  const start = (line: DecisionLine): void => {
+    latestCallMs = Math.max(latestCallMs, line.ts);
+    if (line.ts < latestCallMs - MAX_LATE_MS) log.outOfOrder += 1;
+    else join.started(line.id, toCall(line));
+  };
   const read = (line: LogLine): void => {
     if (!hasTime(line)) return;
     if (log.firstMs === 0) log.firstMs = line.ts;
     log.lastMs = Math.max(log.lastMs, line.ts);
     if (line.event === 'settle') join.ended(line.id, toUsage(line));
-    else if (isAllowed(line)) join.started(line.id, toCall(line));
+    else if (isAllowed(line)) start(line);
     else if (isDenied(line)) log.denied += 1;
   };
   for await (const lines of batches) lines.forEach(read);

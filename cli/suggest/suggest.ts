@@ -72,7 +72,7 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = reportingProblems({
   name: 'suggest',
   summary: 'suggest initial limits from a decision log',
   group: 'policies',
-  exitCodes: { 1: 'the logs contain no allowed calls' },
+  exitCodes: { 1: 'the logs contain no allowed calls, or a file is not in chronological order' },
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]'],
   description:
     'Reads decision logs (--decision-log of run and serve; rotated files or several logs, in any order) and prints a\n' +
@@ -107,6 +107,9 @@ type SuggestionSource = {
   readonly empty: string;
 };
 
+/** The fraction of calls that may be skipped as out of order. Skipping more would distort the 99th percentile. */
+const MAX_OUT_OF_ORDER = 0.01;
+
 /** Keeps the YAML and the report below GitHub's limit of 65,536 characters for a comment. */
 const MAX_YAML = 30_000;
 
@@ -137,6 +140,12 @@ export async function suggestFrom(
   }
   let damaged = 0;
   const log = await observeLog(mergeLogFiles(paths, () => void damaged++));
+  if (log.outOfOrder > MAX_OUT_OF_ORDER * countCalls(log)) {
+    terminal.err(
+      `${command}: ${log.outOfOrder} calls are not in chronological order; pass each log as a separate file\n`,
+    );
+    return EXIT.problems;
+  }
   const options = { ...settings, spanMs: log.lastMs - log.firstMs };
   const documents = new Map<string, string>();
   const observed: object[] = [];
@@ -243,10 +252,14 @@ function damageWarnings(lines: number): string[] {
     : [`skipped ${lines} lines that are truncated, or have a missing field or a field of the wrong type`];
 }
 
+function countCalls({ profiles }: ObservedLog): number {
+  return [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
+}
+
 /** Warnings about the log as a whole. */
-function logWarnings({ denied, profiles, tenantsLeftOut }: ObservedLog): string[] {
-  const calls = [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
-  const share = Math.ceil((100 * denied) / (denied + calls));
+function logWarnings(log: ObservedLog): string[] {
+  const { denied, tenantsLeftOut } = log;
+  const share = Math.ceil((100 * denied) / (denied + countCalls(log)));
   return [
     ...(denied === 0
       ? []

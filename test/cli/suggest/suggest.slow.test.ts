@@ -207,6 +207,30 @@ describe('the suggested policy', () => {
     expect([merged.code, merged.out.replace(damaged, ''), merged.err]).toEqual([0, whole.out, whole.err]);
   });
 
+  it.each([
+    ['two sidecars', () => [createTraffic(1, 1), createTraffic(2, 1)].map((calls) => logOf(calls))],
+    [
+      'rotated files, newest first',
+      () => [createTraffic(1, 1).slice(200), createTraffic(1, 1).slice(0, 200)].map((calls) => logOf(calls)),
+    ],
+  ])(
+    'is refused for the concatenated logs of %s, whose late calls would look like one burst',
+    async (_, parts) => {
+      const { code, out, err } = await suggest(parts().join(''));
+      expect([code, out]).toEqual([1, '']);
+      expect(err).toMatch(/\d+ calls are not in chronological order; pass each log as a separate file\n$/);
+    },
+  );
+
+  it('skips a few calls that are far out of order', async () => {
+    const traffic = createTraffic(1, 1);
+    const [early, rest] = [traffic.slice(0, 3), traffic.slice(3)];
+    const [skipping, without] = [await suggest(logOf(rest) + logOf(early)), await suggest(logOf(rest))];
+    const limitsOf = (yaml: string) => yaml.slice(0, yaml.indexOf('\n\n'));
+    expect(limitsOf(skipping.out)).toBe(limitsOf(without.out));
+    expect(skipping.out).toContain('3 calls skipped: not in chronological order');
+  });
+
   it('can be generated from a run under a Shadow policy', async () => {
     const provider = await createProvider();
     const shadow = policyOf(['{name: r, unit: Requests, rates: [{limit: 1, window: 1h}], mode: Shadow}']);
