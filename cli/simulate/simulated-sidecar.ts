@@ -2,7 +2,9 @@
 // calls, extends the reservations of allowed calls, and settles them. It makes no decisions itself.
 
 import { UNKNOWN } from '../../core/call/call.ts';
+import { HOUR_MS } from '../../core/common/time-units.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
+import type { SweepPace } from '../../core/key/key-table.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { ConversationTurn } from '../../core/runaways/conversation.ts';
 import { toQuarantineAction } from '../../core/runaways/quarantine.ts';
@@ -55,10 +57,13 @@ type RunningCall = {
 };
 
 /**
- * The decider's bounds. Each sweep visits fewer keys than in a real sidecar, because a simulated week has 120,000
- * sweeps. With more keys than this, idle ones are forgotten later than in a real sidecar, so results may be inexact.
+ * Idle keys are evicted later than in a real sidecar, whose 17,000 sweeps a day would take most of a simulation's time.
+ * Eviction changes no decision. Only `resetAfterIdle` needs frequent sweeps, to notice that a key is still in use.
  */
-const BOUNDS = { ...DECIDER_BOUNDS, sweptAtOnce: 512 };
+function sweepPaceOf({ policies }: SimulationPlan): SweepPace {
+  const resetsWhenIdle = policies.rules.some(({ idleMs }) => idleMs !== undefined);
+  return resetsWhenIdle ? { sweptAtOnce: 512 } : { sweepEveryMs: HOUR_MS };
+}
 
 const ignore = (): void => undefined;
 
@@ -78,7 +83,7 @@ export class SimulatedSidecar {
 
   constructor(options: SimulationOptions) {
     const clock = new VirtualTime(options.startMs, () => this.#timedCalls > 0 || this.#isHolding());
-    const governor = new Governor(BOUNDS, clock);
+    const governor = new Governor({ ...DECIDER_BOUNDS, ...sweepPaceOf(options.plan) }, clock);
     const runaways = createRunawayWatch(governor, clock, options.onRunaway ?? ignore);
     this.time = clock;
     this.#options = options;

@@ -22,8 +22,16 @@ import { overrideAt, ruleAtAddress } from './overrides.ts';
 import { ReplacedRates } from './replaced-rates.ts';
 import { WithheldSlots } from './withheld-slots.ts';
 
+/** How much work periodic sweeps do. A full table is always swept at the default pace. */
+export type SweepPace = {
+  /** A sweep visits at most this many keys in each pool. Defaults to KEYS_PER_SWEEP. */
+  readonly sweptAtOnce?: number;
+  /** The least time between sweeps. Defaults to SWEEP_INTERVAL_MS. */
+  readonly sweepEveryMs?: number;
+};
+
 /** Bounds of the key table. */
-export type KeyBounds = {
+export type KeyBounds = SweepPace & {
   /**
    * Maximum number of buckets for unverified keys, across all limits. Verified keys have a separate allowance of the
    * same size. Overflow buckets do not count.
@@ -38,8 +46,6 @@ export type KeyBounds = {
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
   /** Called when a key gets an overflow bucket, because there is no room for its own. */
   readonly onFull?: (() => void) | undefined;
-  /** A periodic sweep visits at most this many keys in each pool. Defaults to KEYS_PER_SWEEP. */
-  readonly sweptAtOnce?: number;
 };
 
 /** The size of the table of a sidecar, and of all shards of a replica together. docs/reference/bounds.md lists its memory. */
@@ -265,7 +271,7 @@ export class KeyTable {
     const pool = keys.pools[key.trust];
     const known = pool.own(key);
     if (known !== undefined) return known;
-    if (this.#isFull(pool, key)) this.sweep(nowMs, KEYS_PER_SWEEP);
+    if (this.#isFull(pool, key)) this.sweep(nowMs, {});
     if (this.#isFull(pool, key)) return undefined;
     // If the agent was added to or removed from the listed agents since an earlier run, its key has moved to the other
     // pool. Carry its usage over. Gauges are excluded, because their usage may be idle slots leased under the old key.
@@ -279,9 +285,10 @@ export class KeyTable {
     return row;
   }
 
-  /** Evicts unused buckets, a batch at a time. Does nothing within a second of the last sweep. */
-  sweep(nowMs: number, sweptAtOnce = this.#bounds.sweptAtOnce ?? KEYS_PER_SWEEP): void {
-    if (nowMs - this.#lastSweepMs < SWEEP_INTERVAL_MS) return;
+  /** Evicts unused buckets, a batch at a time. Does nothing if the last sweep is too recent. */
+  sweep(nowMs: number, pace: SweepPace = this.#bounds): void {
+    const { sweptAtOnce = KEYS_PER_SWEEP, sweepEveryMs = SWEEP_INTERVAL_MS } = pace;
+    if (nowMs - this.#lastSweepMs < sweepEveryMs) return;
     this.#lastSweepMs = nowMs;
     this.#withheld.release();
     const before = this.#buckets.size;

@@ -11,11 +11,13 @@ import type { Chain } from '../chain/chain.ts';
 import { type DecideRequest, weightOf } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
 import { type HoldPolicy, longestBudgetWaitMs, longestWaitMs } from '../chain/hold-policy.ts';
+import type { BucketName } from '../key/key-name.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewCallWait, retryJitterMs } from './new-call-wait.ts';
 import { PrioritySlots, slotsOf } from './priority-slots.ts';
 import { RetryQueue } from './retry-queue.ts';
+import { ServiceTimes } from './service-times.ts';
 
 /**
  * A bucket that a denied call must wait for. `ahead` counts the calls in front of it, both held calls and expected
@@ -92,12 +94,13 @@ export class AdmissionQueue {
   readonly #holds = new HoldQueue();
   readonly #turns = new WeakMap<HeldCall, Map<BucketIndex, Turn>>();
   readonly #buckets: BucketTable;
+  readonly #serviceTimes = new ServiceTimes();
   readonly #newCalls: NewCallWait;
 
   constructor(buckets: BucketTable) {
     this.#buckets = buckets;
     this.slots = new PrioritySlots(buckets);
-    this.#newCalls = new NewCallWait(buckets, this.#holds);
+    this.#newCalls = new NewCallWait(buckets, this.#holds, this.#serviceTimes);
   }
 
   /** The number of held calls. */
@@ -110,10 +113,20 @@ export class AdmissionQueue {
     return this.#holds.hasQueue(row);
   }
 
+  /** True if denied callers have been promised a time to retry under the bucket. */
+  hasPromises(row: BucketIndex): boolean {
+    return this.#retries.has(row);
+  }
+
+  /** Call when a bucket is created. */
+  track(row: BucketIndex, name: BucketName): void {
+    if (this.#buckets.isGauge(row) || this.#buckets.isBudget(row)) this.#serviceTimes.track(row, name);
+  }
+
   /** Call when the bucket is evicted. */
   forget(row: BucketIndex): void {
     this.#retries.forget(row);
-    this.#newCalls.forget(row);
+    this.#serviceTimes.forget(row);
     this.slots.forget(row);
   }
 
@@ -188,7 +201,7 @@ export class AdmissionQueue {
 
   /** Records that a call under this chain has ended. Calls that wait for its buckets are tried at the next `wake`. */
   ended(chain: Chain, tookMs: number, nowMs: number): void {
-    for (const row of chain.freedByEnds) this.#newCalls.learn(row, tookMs);
+    for (const row of chain.freedByEnds) this.#serviceTimes.learn(row, tookMs);
     if (this.#holds.size > 0) for (const row of chain.rows) this.#holds.tryAt(row, nowMs);
   }
 

@@ -8,6 +8,7 @@ import { roomAtMs, roomBehind, type WindowRoom } from '../bucket/window-room.ts'
 import type { Demand } from '../chain/demand-calculator.ts';
 import type { HoldQueue } from './hold-queue.ts';
 import type { RetryRequest } from './retry-time.ts';
+import type { ServiceTimes } from './service-times.ts';
 
 /** The longest retry time while waiting for open calls to end. Clients treat longer waits as final. */
 const LONGEST_END_MS = 30_000;
@@ -25,21 +26,12 @@ export function retryJitterMs(callerHash: number, waitMs: number): number {
 export class NewCallWait {
   readonly #buckets: BucketTable;
   readonly #holds: HoldQueue;
-  readonly #serviceTime = new ServiceTime();
+  readonly #serviceTimes: ServiceTimes;
 
-  constructor(buckets: BucketTable, holds: HoldQueue) {
+  constructor(buckets: BucketTable, holds: HoldQueue, serviceTimes: ServiceTimes) {
     this.#buckets = buckets;
     this.#holds = holds;
-  }
-
-  /** Records how long a call ran under this bucket, to estimate waits for open calls to end. */
-  learn(row: BucketIndex, tookMs: number): void {
-    this.#serviceTime.learn(row, tookMs);
-  }
-
-  /** Call when the bucket is evicted. */
-  forget(row: BucketIndex): void {
-    this.#serviceTime.forget(row);
+    this.#serviceTimes = serviceTimes;
   }
 
   /**
@@ -55,7 +47,7 @@ export class NewCallWait {
     // A new period restores the whole budget at once. Before that, a call that ends may refund enough.
     if (this.#buckets.isBudget(row))
       return missing <= returnable
-        ? Math.min(waitMs, LONGEST_END_MS, Math.ceil(this.#serviceTime.expectedMs(row)))
+        ? Math.min(waitMs, LONGEST_END_MS, Math.ceil(this.#serviceTimes.expectedMs(row)))
         : waitMs;
     return waitMs + Math.ceil(share * this.#heldMs(row));
   }
@@ -128,33 +120,6 @@ export class NewCallWait {
 
   /** The mean time between call completions when all slots of a concurrency limit are in use. */
   #endIntervalMs(row: BucketIndex): number {
-    return this.#serviceTime.expectedMs(row) / Math.max(1, this.#buckets.capacityOf(row));
-  }
-}
-
-/** The default service time until a call has finished. */
-const INITIAL_MS = 1_000;
-
-/** Weight of the newest call in the moving average. */
-const ALPHA = 0.2;
-
-/** Exponentially weighted mean of service times, by gauge. */
-class ServiceTime {
-  readonly #meanMs = new Map<BucketIndex, number>();
-
-  /** Records the duration of a call under this gauge. */
-  learn(row: BucketIndex, tookMs: number): void {
-    const mean = this.#meanMs.get(row);
-    this.#meanMs.set(row, mean === undefined ? tookMs : mean + ALPHA * (tookMs - mean));
-  }
-
-  /** The expected duration of the next call, in milliseconds. */
-  expectedMs(row: BucketIndex): number {
-    return this.#meanMs.get(row) ?? INITIAL_MS;
-  }
-
-  /** Call when the gauge is evicted. */
-  forget(row: BucketIndex): void {
-    this.#meanMs.delete(row);
+    return this.#serviceTimes.expectedMs(row) / Math.max(1, this.#buckets.capacityOf(row));
   }
 }

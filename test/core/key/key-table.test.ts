@@ -469,6 +469,16 @@ describe('a new set of rules', () => {
     expect(() => world.keys.rowOf(rule, call, 4_000)).toThrow('never applied');
   });
 
+  it('keeps an idle bucket until `sweepEveryMs` has passed since the last sweep', () => {
+    const world = new KeyWorld({ ...bounds, sweepEveryMs: 60_000 });
+    world.keys.sweep(0);
+    world.keys.rowOf(rule, call, 0);
+    world.keys.sweep(59_999);
+    expect(world.buckets.size).toBe(1);
+    world.keys.sweep(60_000);
+    expect(world.buckets.size).toBe(0);
+  });
+
   it('invalidates cached bucket lookups', () => {
     const world = new KeyWorld(bounds);
     const before = world.keys.generation;
