@@ -3,17 +3,17 @@
 const LINE_FEED = 0x0a;
 
 /**
- * Yields each line with its line feed, and any remainder after the last one. Yields undefined for a line longer than
- * `maxBytes`.
+ * Yields the pieces of each line with its line feed, and of any remainder after the last one. Yields undefined for a line
+ * longer than `maxBytes`.
  */
 export async function* readLines(
   chunks: AsyncIterable<Buffer>,
   maxBytes: number,
-): AsyncGenerator<Buffer | undefined> {
+): AsyncGenerator<Buffer[] | undefined> {
   let pieces: Buffer[] = [];
   let bytes = 0;
-  const take = (): Buffer | undefined => {
-    const line = bytes > maxBytes ? undefined : Buffer.concat(pieces);
+  const take = (): Buffer[] | undefined => {
+    const line = bytes > maxBytes ? undefined : pieces;
     pieces = [];
     bytes = 0;
     return line;

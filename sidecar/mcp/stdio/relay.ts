@@ -16,7 +16,7 @@ import { saysUnrun } from '../../protocol/response/unrun-requests.ts';
 import { isServerFailure } from '../../steps/adaptive/rpc-failure.ts';
 import { isFree, type McpMessage, readMcp } from '../message.ts';
 import { acceptsToolResult, DENIED, MCP_UNRUN_CODES, toErrorResult, toMcpDenial } from '../own-responses.ts';
-import { toEnvelope } from './envelope.ts';
+import { joinEnds, toEnvelope } from './envelope.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
 import {
   type MessageDecision,
@@ -120,7 +120,7 @@ export class Relay {
     for await (const line of readLines(client.from, MAX_LINE_BYTES)) {
       if (client.from.readableAborted) return;
       if (line === undefined) warn(tooLong('client'));
-      else await this.#fromClient(withoutInnerReturns(line));
+      else await this.#fromClient(withoutInnerReturns(Buffer.concat(line)));
     }
     await Promise.all(this.#deciding);
   }
@@ -217,11 +217,9 @@ export class Relay {
     }
   }
 
-  async #fromServer(line: Buffer): Promise<void> {
+  async #fromServer(pieces: readonly Buffer[]): Promise<void> {
     const { client, sidecars } = this.#parts;
-    const envelopes = responsesIn(toEnvelope(line));
-    // Only the text of an error tells whether the server is failing.
-    const responses = envelopes.some(reportsError) ? responsesIn(line) : envelopes;
+    const responses = this.#readLongResult(pieces) ?? readResponses(Buffer.concat(pieces));
     for (const response of responses) {
       const { id } = response;
       const isCertain = this.#pendingIds?.delete(roundedKeyOf(id)) === true;
@@ -233,9 +231,17 @@ export class Relay {
     const hasList = responses.some(
       ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
     );
-    let edited = line;
-    if (hasList) for (const sidecar of sidecars) edited = await sidecar.edit(edited);
-    await send(client, edited);
+    let edited = pieces;
+    if (hasList) for (const sidecar of sidecars) edited = [await sidecar.edit(Buffer.concat(edited))];
+    await Promise.all(edited.map((piece) => send(client, piece)));
+  }
+
+  /** Returns the line's one response, if its ends alone show that it is the result of an open call. */
+  #readLongResult(pieces: readonly Buffer[]): [IdentifiedMessage] | undefined {
+    const ends = joinEnds(pieces);
+    const [response] = ends === undefined ? [] : responsesIn(ends);
+    if (response?.result === undefined || reportsError(response)) return undefined;
+    return this.#find(response.id, roundedKeyOf) && [response];
   }
 
   /** Returns the oldest open request with a matching id. Ids are compared using `keyOf`. */
@@ -306,6 +312,13 @@ function messagesIn(line: Buffer, value: unknown): IdentifiedMessage[] {
 /** The server numbers its own requests independently, so only responses are matched with the client's ids. */
 function responsesIn(line: Buffer): IdentifiedMessage[] {
   return messagesIn(line, parseJson(line)).filter((message) => !isRequest(message));
+}
+
+/** Returns the responses in a line. A result lacks its content, unless some response is an error. */
+function readResponses(line: Buffer): IdentifiedMessage[] {
+  const envelopes = responsesIn(toEnvelope(line));
+  // Only the text of an error tells whether the server is failing.
+  return envelopes.some(reportsError) ? responsesIn(line) : envelopes;
 }
 
 function reportsError({ error, result }: JsonObject): boolean {

@@ -53,7 +53,7 @@ describe('readLines', () => {
       fc.property(texts, fc.integer({ min: 1, max: 20 }), fc.nat(20), async (text, bytes, bound) => {
         const lines: unknown[] = [];
         for await (const line of readLines(Readable.from(inPieces(Buffer.from(text), bytes)), bound))
-          lines.push(line?.toString());
+          lines.push(line && Buffer.concat(line).toString());
         const expected = text.match(/[^\n]*\n|[^\n]+/g) ?? [];
         expect(lines).toEqual(expected.map((line) => (Buffer.byteLength(line) > bound ? undefined : line)));
       }),

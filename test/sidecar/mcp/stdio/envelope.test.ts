@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { toEnvelope } from '../../../../sidecar/mcp/stdio/envelope.ts';
+import { joinEnds, toEnvelope } from '../../../../sidecar/mcp/stdio/envelope.ts';
 import { jsonText } from '../../protocol/json-text.ts';
 
 /** The reference model: empties the containers below `depth` levels. */
@@ -35,6 +35,31 @@ it('keeps the digits of an id that follows content of any depth', () => {
   expect(envelopeOf(`{"result":{"content":${content}},"id":9007199254740993}\n`)).toBe(
     '{"result":{"content":[]},"id":9007199254740993}\n',
   );
+});
+
+it('joins the ends of a message around its containers, wherever it is cut', async () => {
+  await fc.assert(
+    fc.property(jsonText(), fc.string(), fc.nat(), fc.nat(), (content, text, first, second) => {
+      const string = JSON.stringify(text);
+      const [start, end] = [`{"x":${string},"result":{"a":[`, `],"c":${string}},"id":${string}}\n`];
+      const middle = Buffer.from(`${content}],"isError":true,"b":[${content}`);
+      const [from, to] = [first, second].map((at) => at % (middle.length + 1)).toSorted((a, b) => a - b);
+      const joined = joinEnds([
+        Buffer.concat([Buffer.from(start), middle.subarray(0, from)]),
+        middle.subarray(from, to),
+        Buffer.concat([middle.subarray(to), Buffer.from(end)]),
+      ]);
+      expect(JSON.parse(String(joined))).toEqual({ x: text, result: { a: [], c: text }, id: text });
+    }),
+  );
+});
+
+it.each([
+  ['a batch', ['[{"id":1,"result":{"a":[', '1]}},{"result":{"a":[', '1]},"id":2}]']],
+  ['a head without a container', ['{"id":1,"result":{"a":"', '","b":[', '1]}}']],
+  ['a tail without a container', ['{"id":1,"result":{"a":[', '1],"b":"', `${']'.repeat(5_000)}"}}`]],
+])('does not join the ends of %s', (_, pieces) => {
+  expect(joinEnds(pieces.map((piece) => Buffer.from(piece)))).toBeUndefined();
 });
 
 it('does not complete a truncated message', () => {

@@ -14,11 +14,14 @@ import {
   untilNothingOpen,
 } from '../../front-ends/http/books.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../../governed.ts';
+import { inPieces } from '../../protocol/cuts.ts';
 import { ask, STREAMED } from '../../steps/model-tools/forms.ts';
 import { MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../sdks/messages.ts';
 import { ODD_IDS, withId } from '../sdks/odd-ids.ts';
 
 const ONE_SLOT = policyOf(['{name: slots, match: {upstreams: [office]}, unit: Concurrency, max: 1}']);
+
+const ROWS = Array.from({ length: 10_000 }, (_, id) => ({ id, text: '"]}\\' }));
 
 class RecordingPeer {
   readonly from = new PassThrough();
@@ -29,6 +32,12 @@ class RecordingPeer {
 
   say(...lines: readonly string[]): void {
     this.from.write(`${lines.join('\n')}\n`);
+  }
+
+  /** Writes a line so that it is read in several chunks. */
+  async sayInPieces(line: string): Promise<void> {
+    for (const piece of inPieces(Buffer.from(`${line}\n`), this.from.writableHighWaterMark))
+      if (!this.from.write(piece)) await once(this.from, 'drain');
   }
 
   /** Waits for `text`, then returns everything received. */
@@ -96,6 +105,26 @@ describe.each([
     server.from.end();
     await untilNothingOpen(governed);
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(0);
+  });
+
+  it.each([
+    ['its id first', rpcResult({ content: ROWS })],
+    ['its id last', JSON.stringify({ result: { content: [], structuredContent: { ROWS } }, id: 1 })],
+    ['its id in the middle', JSON.stringify({ result: { content: ROWS }, id: 1, _meta: { ROWS } })],
+  ])('forwards a long result with %s unchanged, and frees its slot', async (_, result) => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    client.say(toolCall('first'));
+    await server.received('first');
+    await server.sayInPieces(result);
+    expect(await client.received('\n')).toBe(`${result}\n`);
+    await untilNothingOpen(governed);
+  });
+
+  it('removes a restricted tool from a list that stands between two long fields', async () => {
+    const { client, server } = await start(MAIL_POLICY);
+    const tools = [{ name: 'search' }, { name: 'delete_file' }];
+    await server.sayInPieces(rpcResult({ before: ROWS, tools, after: ROWS }));
+    expect(JSON.parse(await client.received('\n')).result.tools).toEqual([{ name: 'search' }]);
   });
 
   it('frees a slot if the server echoes the id as a string, which clients accept', async () => {
