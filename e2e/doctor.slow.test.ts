@@ -170,7 +170,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
       doctor.fix('namespace-not-labelled', { at: 'namespace bare' }),
       doctor.fix('pods-not-restarted', { at: 'pod/agent in early' }),
       doctor.fix('pods-skipped', { edit: 's|app: on-host$|flyball.dev/inject: disabled|' }),
-      doctor.fix('calls-ungoverned', { edit: 's|value: http://..HOST.|value: http://provider.models.svc|' }),
+      doctor.fix('calls-ungoverned', { edit: 's|name: DEEPSEEK_API_KEY|name: OPENAI_API_KEY|' }),
       doctor.fix('image-not-pulled', { reads: { cause: /Failed to pull image/, mend: giveKnownImage } }),
     ]);
     for (const namespace of ['bare', 'early']) {

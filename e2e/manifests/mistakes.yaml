@@ -41,7 +41,7 @@ spec:
   terminationGracePeriodSeconds: 0
   containers: [{name: agent, image: 'example.com/agent:1', command: [node, -e, 'setInterval(() => {}, 1e6)']}]
 ---
-# An agent whose base URL has a query string.
+# An agent with the key of a provider that has no base URL variable.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: past, namespace: agents}
@@ -55,7 +55,7 @@ spec:
       - name: agent
         image: example.com/agent:1
         command: [node, -e, 'setInterval(() => {}, 1e6)']
-        env: [{name: OPENAI_BASE_URL, value: 'http://provider.models.svc/v1?team=a'}]
+        env: [{name: DEEPSEEK_API_KEY, value: unused}]
 ---
 # A sidecar whose image nobody has.
 apiVersion: v1

@@ -28,8 +28,8 @@ import {
   inheritedBaseUrls,
   isServerOf,
   namedVariables,
+  type OwnAddress,
   type OwnVariable,
-  type OwnVariables,
   ownAddress,
   ownAwsKeys,
   ownProxy,
@@ -55,9 +55,12 @@ export type PodChoices = Pick<PodKeyValues, 'upstreams' | 'providerKeys' | 'forw
 /** A container with its path in the pod. */
 export type ContainerPlace = { readonly path: readonly (string | number)[]; readonly container: Container };
 
-/** The result of patching containers. `ungoverned` describes the calls that still bypass the sidecar. */
+/** The result of patching containers. */
 export type ContainerPatches = {
   readonly patch: readonly JsonPatchOperation[];
+  /** The base URLs and proxies that the sidecar cannot use. If there are any, the pod must be rejected. */
+  readonly problems: readonly string[];
+  /** The calls that may still bypass the sidecar. */
   readonly ungoverned: readonly string[];
   readonly warnings: readonly string[];
 };
@@ -80,21 +83,18 @@ export function patchContainers(
   const keys = takeKeys(containers);
   const led = containers.map((routed) => {
     const { path, container, podKeys, addresses, warnings } = routed;
-    const { capture } = podKeys;
-    const target = { agent: podKeys.agent, addresses, named: podKeys.upstreams };
+    const { agent, capture, upstreams } = podKeys;
+    const target = { agent, addresses, named: upstreams };
     const overridden = governedVariables(container, providers, target);
-    const native = capture && nativeVariables(container, overridden.variables, capture, podKeys.upstreams);
+    const native = capture && nativeVariables(container, overridden.variables, capture, upstreams);
     // A container that cannot be fully proxied still needs its base URLs overridden.
     const isCaptured = native?.warnings.length === 0;
     const isKept = (provider: ProviderAddress): boolean =>
       isCaptured &&
       (podKeys.baseUrls === 'keep' || rejectsBaseUrl(container, provider)) &&
       !needsBaseUrl(container, provider, podKeys, native.variables.get('NO_PROXY'));
-    const governed = governedVariables(
-      container,
-      providers.filter((each) => !isKept(each)),
-      target,
-    );
+    const redirected = providers.filter((each) => !isKept(each));
+    const governed = governedVariables(container, redirected, target);
     const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
     const variables = [governed, proxied, native].flatMap((each) => [...(each?.variables ?? [])]);
@@ -123,6 +123,7 @@ export function patchContainers(
   return {
     keys,
     patch: led.flatMap(({ patch }) => patch),
+    problems: containers.flatMap(({ problems }) => problems),
     ungoverned: led.flatMap(({ ungoverned }) => ungoverned),
     warnings: led.flatMap(({ warnings }) => warnings),
   };
@@ -252,19 +253,18 @@ function routeProviders(
   podKeys: PodChoices,
   originals: ContainerVariables,
 ): Pick<SidecarTarget, 'addresses'> &
-  Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
+  Pick<RoutedContainer, 'routes'> &
+  Pick<ContainerPatches, 'problems' | 'warnings'> {
   const { upstreams, capture } = podKeys;
   const known = usedBy(container, podKeys.providers, podKeys);
   const proxy = ownProxy(container);
-  if (proxy.kind === 'unknown')
-    return {
-      addresses: {},
-      routes: {},
-      warnings: [`${notGoverned(container)} ${proxy.problem}; read the entire value from a Secret`],
-    };
+  if (proxy.kind === 'unusable') {
+    const problem = `${wouldBypass(container, 'any provider')} ${proxy.problem}: read the entire value from a Secret`;
+    return { addresses: {}, routes: {}, problems: [problem], warnings: [] };
+  }
   const providers = known.map((provider) => {
     const isAnnotated = upstreams?.has(provider.name) === true;
-    const own: OwnVariables = isAnnotated
+    const own: OwnAddress = isAnnotated
       ? { kind: 'known', variables: [] }
       : ownAddress(container, provider, SIDECAR_ORIGIN);
     return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
@@ -277,20 +277,34 @@ function routeProviders(
   const number = all.length === 0 ? 0 : originals.numberOf(all);
   const addresses: Record<string, string> = {};
   const routes: Record<string, ProviderRoute> = {};
-  const warnings: string[] = [];
-  for (const { provider, own, api } of providers) {
+  for (const { provider, own } of providers) {
     const usual = { address: provider, baseUrl: '' };
     if (own.kind === 'known') {
       const further = { address: addressOf(provider, number), baseUrl: JSON.stringify(own.variables) };
       routes[provider] = own.variables.length === 0 ? usual : further;
       addresses[provider] = routes[provider].address;
-    } else if (own.problem === undefined) routes[provider] = usual;
-    else {
-      const fix = `set their destination in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=${api}URL`;
-      warnings.push(`${notGoverned(container, provider)} ${own.problem}; ${fix}`);
-    }
+    } else if (own.kind === 'sidecar') routes[provider] = usual;
   }
-  return { addresses, routes, warnings };
+  return { addresses, routes, ...describeUnrouted(container, providers) };
+}
+
+/** Explains why a container's calls to some providers cannot be routed. `api` is the prefix of an upstream's URL. */
+function describeUnrouted(
+  container: Container,
+  providers: readonly { readonly provider: string; readonly own: OwnAddress; readonly api: string }[],
+): Pick<ContainerPatches, 'problems' | 'warnings'> {
+  const problems: string[] = [];
+  const warnings: string[] = [];
+  for (const { provider, own, api } of providers) {
+    const annotation = `the annotation ${POD_KEYS.upstreams.key}: ${provider}=${api}URL`;
+    const fix = `correct the variable, or override it with ${annotation}; set query parameters and credentials in the agent's client`;
+    if (own.kind === 'unusable') problems.push(`${wouldBypass(container, provider)} ${own.problem}: ${fix}`);
+    if (own.kind === 'missing')
+      warnings.push(
+        `${notGoverned(container, provider)} ${own.problem}; set their destination in ${annotation}`,
+      );
+  }
+  return { problems, warnings };
 }
 
 /**
@@ -301,7 +315,11 @@ function mayCallAws(used: readonly ProviderAddress[], capture: CapturePlan | und
   return capture !== undefined || used.some(({ isSigned }) => isSigned);
 }
 
-function notGoverned({ name }: Container, target = 'any provider'): string {
+function wouldBypass({ name }: Container, target: string): string {
+  return `calls from the container ${name} to ${target} would bypass the sidecar, because`;
+}
+
+function notGoverned({ name }: Container, target: string): string {
   return `calls from the container ${name} to ${target} are not governed, because`;
 }
 

@@ -2,7 +2,6 @@
 
 import { proxyVariables, withDirectHosts } from '../../lib/agent-env/forward-proxy.ts';
 import { canExtendNoProxy, type Environment, SIDECAR_ORIGIN } from './container-environment.ts';
-import { ownProxy } from './own-variables.ts';
 import type { Container } from './pod.ts';
 
 /**
@@ -42,8 +41,6 @@ export function directHostVariables(governed: Environment['variables']): [string
  * problem.
  */
 export function findProxyProblem(container: Container): string | undefined {
-  const own = ownProxy(container);
-  if (own.kind === 'unknown') return `${own.problem}; read the entire value from a Secret`;
   if (!canExtendNoProxy(container)) return 'NO_PROXY cannot be extended; set it to a literal value';
   const hasAllProxy = container.env?.some(({ name }) => name.toUpperCase() === 'ALL_PROXY');
   return hasAllProxy ? 'it has ALL_PROXY; use HTTP_PROXY and HTTPS_PROXY' : undefined;

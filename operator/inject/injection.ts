@@ -138,6 +138,7 @@ function completeInjection(
     return ignored.length === 0
       ? { kind: 'skipped', reason: 'the pod already has a sidecar', warnings: [] }
       : { kind: 'injected', patch: [], warnings: ignored };
+  if (late.problems.length > 0) return { kind: 'refused', problem: late.problems.join('; ') };
   const ungoverned = [pod.metadata?.annotations?.[UNGOVERNED], ...late.ungoverned].filter(Boolean).join('; ');
   return {
     kind: 'injected',
@@ -213,7 +214,8 @@ function inject(
   const originals = new ContainerVariables();
   const providers = providersBeside(settings.providers, podKeys.values.upstreams);
   const choices = { ...podKeys.values, agent: names.agent, capture, providers, isCaptureOff: mode === 'off' };
-  const { ungoverned, additions, ...led } = patchAllContainers(pod, choices, originals);
+  const { problems, ungoverned, additions, ...led } = patchAllContainers(pod, choices, originals);
+  if (problems.length > 0) return { kind: 'refused', problem: problems.join('; ') };
   const resources = fitSidecar(spec, { ...settings, cpuLimit }, place.bounds ?? NO_BOUNDS);
   if (resources.kind === 'no-room')
     return { kind: 'refused', problem: `${resources.problem}: ${resources.fix}` };

@@ -53,8 +53,11 @@ export function patchLateContainers(
   };
   const request = { entries: podKeys.providerKeys ?? new Map(), providers, volumes: spec.volumes ?? [] };
   const originals = new ContainerVariables(sidecar.container.env ?? []);
-  const { keys, patch, ungoverned, warnings } = patchContainers(places, choices, originals, (containers) =>
-    shareKeys({ ...request, containers }, own.FLYBALL_PROVIDER_KEYS ?? ''),
+  const { keys, patch, problems, ungoverned, warnings } = patchContainers(
+    places,
+    choices,
+    originals,
+    (containers) => shareKeys({ ...request, containers }, own.FLYBALL_PROVIDER_KEYS ?? ''),
   );
   const cas = mountCas(
     places.map(({ container }) => container),
@@ -65,6 +68,7 @@ export function patchLateContainers(
   const env = [...originals.variables, ...cas.env.map((variable) => withPaths(variable, own[variable.name]))];
   return {
     patch: [...patch, ...extendSidecar(sidecar.container, sidecar.path, env, cas.mounts)],
+    problems,
     ungoverned,
     warnings: [...warnings, ...keys.warnings, ...(hasNamedCas ? [] : cas.warnings)],
   };

@@ -1,5 +1,5 @@
 // Reads the base URLs and the proxy that a container had before injection. Injection must not send prompts and keys to
-// a different host. So if a variable's value cannot be determined, the variable is left unchanged.
+// a different host, so it never guesses a value.
 
 import { defaultOrigin } from '../../core/providers/catalog.ts';
 import {
@@ -16,11 +16,18 @@ import type { Container } from './pod.ts';
 /** One of a container's variables, as the sidecar gets it. */
 export type OwnVariable = CopiedVariable & { readonly name: string };
 
-/** The original variables of a container. */
-export type OwnVariables =
+/** The original variables of a container, or why the sidecar cannot use them. */
+type OwnVariables =
   | { readonly kind: 'known'; readonly variables: readonly OwnVariable[] }
-  /** The container must stay unchanged. `problem` explains why, and is undefined if this is what the user intended. */
-  | { readonly kind: 'unknown'; readonly problem: string | undefined };
+  | { readonly kind: 'unusable'; readonly problem: string };
+
+/** What a container's variables say about one provider's endpoint. */
+export type OwnAddress =
+  | OwnVariables
+  /** The user has pointed a base URL at the sidecar. */
+  | { readonly kind: 'sidecar' }
+  /** The container seems to use the provider, but no variable has its address. */
+  | { readonly kind: 'missing'; readonly problem: string };
 
 /** Placeholder for a value that is only resolved at runtime. */
 const REFERENCE = '?';
@@ -49,13 +56,13 @@ function isSet(env: Container['env'], name: string): boolean {
 }
 
 /** The variables that set one provider's endpoint. `sidecar` is the sidecar's origin. */
-export function ownAddress(container: Container, provider: ProviderAddress, sidecar: string): OwnVariables {
+export function ownAddress(container: Container, provider: ProviderAddress, sidecar: string): OwnAddress {
   const { catalog, url = catalog && defaultOrigin(catalog), derivedUrl, baseUrlVariables } = provider;
   const own = ownBaseUrls(container, provider, sidecar);
-  if (own.kind === 'unknown' || baseUrlVariables.some((name) => isSet(container.env, name))) return own;
+  if (own.kind !== 'known' || baseUrlVariables.some((name) => isSet(container.env, name))) return own;
   const parts = variablesOf(container, derivedUrl?.variables ?? []);
   const problem = firstProblem(parts);
-  if (problem !== undefined) return { kind: 'unknown', problem };
+  if (problem !== undefined) return { kind: 'unusable', problem };
   const named = parts.filter(({ name }) => isSet(container.env, name));
   const values = Object.fromEntries(named.map((each) => [each.name, literalOf(each)]));
   const isKnown =
@@ -63,30 +70,29 @@ export function ownAddress(container: Container, provider: ProviderAddress, side
   if (isKnown) return { kind: 'known', variables: [...own.variables, ...parts] };
   const names = [baseUrlVariables[0], ...(derivedUrl?.variables ?? [])].join(' or ');
   return {
-    kind: 'unknown',
+    kind: 'missing',
     problem: names ? `its env has no address in ${names}` : 'its address is unknown',
   };
 }
 
 /** The base URLs for one provider. `sidecar` is the sidecar's origin, which a user may have set by hand. */
-function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: string): OwnVariables {
-  const { baseUrlVariables, usedIfSet } = provider;
+function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: string): OwnAddress {
+  const { baseUrlVariables } = provider;
   // Only these variables are overridden, so the others do not matter.
   const named = hasSeparateVariables(provider)
     ? baseUrlVariables.filter((name) => isSet(container.env, name))
     : [];
   const variables = variablesOf(container, named.length > 0 ? named : baseUrlVariables);
-  const values = variables.flatMap(({ definitions }) => definitions.flatMap(({ value }) => value ?? []));
-  const starts = usedIfSet === undefined ? [`${sidecar}/`] : [`${sidecar}/`, '$(FLYBALL_URL)'];
-  if (values.some((value) => starts.some((start) => value.startsWith(start))))
-    return { kind: 'unknown', problem: undefined };
-  const problem = firstProblem(variables, (value) => baseUrlProblem(value, provider));
-  if (problem !== undefined) return { kind: 'unknown', problem };
-  const literals = variables.flatMap((each) => literalOf(each) ?? []);
-  if (new Set(literals.map((value) => rootOf(provider, value))).size <= 1)
-    return { kind: 'known', variables };
+  const isRouted = ({ definitions: [first] }: OwnVariable): boolean =>
+    [`${sidecar}/`, '$(FLYBALL_URL)'].some((start) => first?.value?.startsWith(start));
+  const literals = variables.flatMap((each) => (isRouted(each) ? [] : (literalOf(each) ?? [])));
   const names = variables.map(({ name }) => name).join(' and ');
-  return { kind: 'unknown', problem: `${names} name different addresses` };
+  const different = { kind: 'unusable', problem: `${names} name different addresses` } as const;
+  if (variables.some(isRouted)) return literals.length === 0 ? { kind: 'sidecar' } : different;
+  const problem = firstProblem(variables, (value) => baseUrlProblem(value, provider));
+  if (problem !== undefined) return { kind: 'unusable', problem };
+  const roots = new Set(literals.map((value) => rootOf(provider, value)));
+  return roots.size <= 1 ? { kind: 'known', variables } : different;
 }
 
 /** Returns the provider's base URL variables that `env` does not set, and that `envFrom` may. */
@@ -105,7 +111,7 @@ export function inheritedBaseUrls(
 export function ownProxy(container: Container): OwnVariables {
   const variables = variablesOf(container, PROXY_VARIABLES);
   const problem = firstProblem(variables.filter(({ name }) => name.toUpperCase() !== 'NO_PROXY'));
-  return problem === undefined ? { kind: 'known', variables } : { kind: 'unknown', problem };
+  return problem === undefined ? { kind: 'known', variables } : { kind: 'unusable', problem };
 }
 
 /**

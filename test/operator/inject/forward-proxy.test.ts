@@ -37,7 +37,6 @@ it('changes nothing when disabled', () => {
 });
 
 it.each<EnvVariable>([
-  { name: 'HTTP_PROXY', value: 'http://$(LOGIN)@proxy.corp' },
   { name: 'NO_PROXY', valueFrom: { configMapKeyRef: { name: 'proxy', key: 'hosts', optional: true } } },
   { name: 'all_proxy', value: 'socks5://proxy.corp' },
 ])("keeps a container's proxy, with a warning, if its $name cannot be inherited", (variable) => {

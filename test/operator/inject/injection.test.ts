@@ -209,13 +209,13 @@ describe('a pod that requests a sidecar', () => {
       'refused: annotation flyball.dev/inject: the value true must be a string; put it in quotes',
     ],
     [
-      'keeps its proxy setting if the value cannot be determined',
+      'is rejected if its proxy cannot be determined',
       {
         spec: {
           containers: [{ name: 'agent', env: [{ name: 'HTTPS_PROXY', value: 'http://$(USER)@proxy' }] }],
         },
       },
-      'injected: calls from the container agent to any provider are not governed, because HTTPS_PROXY refers to USER, which is not defined before it; read the entire value from a Secret',
+      'refused: calls from the container agent to any provider would bypass the sidecar, because HTTPS_PROXY refers to USER, which is not defined before it: read the entire value from a Secret',
     ],
     [
       "is warned that its containers can read the sidecar's token",

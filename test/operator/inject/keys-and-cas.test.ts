@@ -193,12 +193,18 @@ describe('a provider API key', () => {
     });
   });
 
-  it.each([
-    ['http://gateway/v1', 'openai.1=/var/run/flyball-keys/llm/token'],
-    ['http://$(HOST)/v1', ''],
-  ])('is not sent to the provider when it belongs to the gateway %s', (url, files) => {
-    const { told } = inject(keys('openai=llm/token'), [env({ OPENAI_BASE_URL: url })]);
-    expect(told.FLYBALL_PROVIDER_KEYS).toBe(files);
+  it('is not sent to the provider when it belongs to a gateway', () => {
+    const { told } = inject(keys('openai=llm/token'), [env({ OPENAI_BASE_URL: 'http://gateway/v1' })]);
+    expect(told.FLYBALL_PROVIDER_KEYS).toBe('openai.1=/var/run/flyball-keys/llm/token');
+  });
+
+  it('stays with a container whose address for the provider is unknown, with a warning', () => {
+    const container = { env: [fromSecret('AZURE_OPENAI_API_KEY', 'token')] };
+    const { told, warnings } = inject(keys('azure=llm/token'), [container]);
+    expect(told.FLYBALL_PROVIDER_KEYS).toBe('');
+    expect(warnings).toContain(
+      'the container agent-0 still has the key for azure, because its calls to that provider do not go through the sidecar',
+    );
   });
 
   it('with an ambiguous base URL is not used until the pod specifies the URL', () => {
@@ -226,13 +232,6 @@ describe('a provider API key', () => {
         projected: { sources: [{ secret: { name: 'llm', items: [{ key: 'token', path: 'token' }] } }] },
       },
       'in the volume files; remove the Secret llm from that volume',
-    ],
-    [
-      {
-        env: [{ name: 'OPENAI_BASE_URL', value: 'http://$(HOST)/v1' }, fromSecret('OPENAI_API_KEY', 'token')],
-      },
-      { name: 'files', secret: { secretName: 'llm' } },
-      'because its calls to that provider do not go through the sidecar',
     ],
   ])('triggers a warning if a container can still read it: %j', (container, volume, why) => {
     const { warnings } = inject(keys('openai=llm/token'), [container], [volume]);

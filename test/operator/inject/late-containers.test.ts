@@ -48,7 +48,7 @@ it.each<[string, Pod, Partial<Container>]>([
   ['its own gateway', podOf({}, { env: gateway('a') }), { env: gateway('b') }],
   ["the agent's gateway and key", podOf(KEYS, { env: gateway('a') }), { env: gateway('a') }],
   ['a key that is stored in the sidecar', podOf(KEYS), {}],
-  ['an address that cannot be determined', podOf({}, { env: gateway('$(A)') }), { env: gateway('$(B)') }],
+  ['an address that cannot be determined', podOf({ 'flyball.dev/provider-keys': 'azure=llm' }), {}],
   ['its own CAs', podOf({}, trusting('one')), trusting('two')],
   ["the agent's CAs", podOf({}, trusting('one')), trusting('one')],
   ['capture', podOf({ 'flyball.dev/capture': 'all' }), {}],

@@ -62,7 +62,7 @@ const containers = (prefix: string, minLength: number): fc.Arbitrary<Container[]
       { minLength, maxLength: 3 },
     )
     .map((list) => list.map((container, position) => ({ ...container, name: `${prefix}${position}` })));
-const pods: fc.Arbitrary<Pod> = fc.record({
+const anyPods: fc.Arbitrary<Pod> = fc.record({
   metadata: fc.record({ name: fc.constant('coder'), labels: fc.constantFrom({ app: 'coder' }, null) }),
   spec: fc.record(
     {
@@ -74,6 +74,7 @@ const pods: fc.Arbitrary<Pod> = fc.record({
     { requiredKeys: ['containers'] },
   ),
 });
+const pods = anyPods.filter((pod) => injectSidecar(pod, PLACE, SETTINGS).kind !== 'refused');
 const values = fc.constantFrom('http://gw/v1', 'https://third.example', 'https://api.openai.com/v1');
 const keys = fc.dictionary(fc.constantFrom(...BASE_URLS, 'BASE_URL', 'URL', 'NO_PROXY'), values);
 const data: fc.Arbitrary<ClusterData> = fc.record({
@@ -112,7 +113,7 @@ function destination(env: Record<string, string>, variable: string): string {
   return provider === 'anthropic' ? address.replace(/(?<=[^:/])\/+v1$/, '') : address;
 }
 
-describe('for every pod', () => {
+describe('for every pod that is not rejected', () => {
   it('a second injection changes nothing', async () => {
     await fc.assert(
       fc.property(pods, (pod) => {
@@ -153,7 +154,7 @@ describe('for every pod', () => {
     ['an injection', injected],
     ['an update', updated],
   ])(
-    'after %s, calls reach their original upstream, regardless of ConfigMaps and Secrets',
+    'after %s, calls reach their original upstream through the sidecar, regardless of ConfigMaps and Secrets',
     async (_, change) => {
       let led = 0;
       await fc.assert(
@@ -166,16 +167,9 @@ describe('for every pod', () => {
           const now = containersOf(after).map((container) => environmentOf(container, cluster));
           for (const variable of BASE_URLS) {
             const addresses = now.map((env) => addressIn(env[variable]));
-            led += addresses.filter((address) => address !== undefined).length;
-            // A client that is not redirected to the sidecar keeps its original destination.
-            expect(
-              addresses.map((address, i) =>
-                address === undefined ? now[i]?.[variable] : trimmed(upstreams.urls.get(address)?.href),
-              ),
-            ).toEqual(
-              addresses.map((address, i) =>
-                address === undefined ? before[i]?.[variable] : destination(before[i] ?? {}, variable),
-              ),
+            led += addresses.length;
+            expect(addresses.map((address) => trimmed(upstreams.urls.get(address ?? '')?.href))).toEqual(
+              before.map((env) => destination(env, variable)),
             );
           }
         }),

@@ -98,10 +98,10 @@ const CHAIN = Array.from({ length: 40 }, (_, at) => set(`A${at + 1}`, `$(A${at})
 
 it.each<[Partial<Container>, string]>([
   [{ env: [url('http://$(HOST)/v1'), set('HOST', 'gw')] }, 'refers to HOST, which is not defined before it'],
-  [{ env: [url('$(FLYBALL_URL)/upstream/a')], envFrom }, 'refers to FLYBALL_URL, which injection sets'],
+  [{ env: [url('http://$(FLYBALL_GRPC)/v1')], envFrom }, 'refers to FLYBALL_GRPC, which injection sets'],
   [{ env: [url('http://$(LOGIN)@gw/v1')], envFrom }, 'contains a query string or a password'],
   [{ env: [set('A0', ''), ...CHAIN, url('http://gw$(A40)')] }, 'has too many references'],
-])('a base URL that the sidecar cannot use is left unchanged, with a warning (%#)', (container, problem) => {
+])('a pod is rejected if the sidecar cannot use its base URL (%#)', (container, problem) => {
   const injection = injectOrUpdate(podOf(container), PLACE, injectionSettings());
-  expect(injection).toMatchObject({ warnings: expect.arrayContaining([expect.stringContaining(problem)]) });
+  expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
 });
