@@ -7,7 +7,7 @@ import type { UpstreamTarget } from '../../upstream/target.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
-/** Edits the events of a Responses WebSocket, between the agent and the sidecar. */
+/** Checks and edits the events of a WebSocket, between the agent and the sidecar. */
 export interface SocketEventFilter {
   /** Resolves to the event as the sidecar gets it, or to a denial. Never rejects. */
   fromAgent(event: Buffer): Promise<Buffer | Denial>;

@@ -45,6 +45,8 @@ export interface Session {
   /** The total size of queued messages. The session calls `countMessages` when it changes. */
   readonly waitingBytes?: number;
   fromAgent(message: Message): void;
+  /** Called instead of `fromAgent` if the socket's filter denies the message. */
+  deny(message: Message, response: HttpResponse): void;
   fromUpstream(message: Message): void;
   /** Called every second. */
   tick?(): void;
@@ -91,7 +93,7 @@ export class ProxiedSocket implements CallSocket {
       onMessage: (message) => {
         this.#arrivedBytes = 0;
         this.countMessages();
-        this.session.fromAgent(message);
+        this.#fromAgent(message);
       },
       onDrain: () => {
         this.upstream.resumeDelivery(this.agent);
@@ -136,6 +138,23 @@ export class ProxiedSocket implements CallSocket {
   /** Whether the socket is closing, so that no new call may start. */
   get isClosing(): boolean {
     return this.#closing !== undefined;
+  }
+
+  /** Later messages wait for the filter, to preserve their order. */
+  #fromAgent(message: Message): void {
+    const filtered = this.request.filter?.fromAgent(message.data);
+    if (filtered === undefined) {
+      this.session.fromAgent(message);
+      return;
+    }
+    this.agent.pauseDelivery(filtered);
+    void filtered.then((result) => {
+      this.agent.resumeDelivery(filtered);
+      // Nothing would end a call that starts after the agent's side has closed.
+      if (this.isClosing && !this.agent.isOpen) return;
+      if (Buffer.isBuffer(result)) this.session.fromAgent({ ...message, data: result });
+      else this.session.deny(message, this.record(result));
+    });
   }
 
   toAgent(message: Message): void {

@@ -70,12 +70,17 @@ export function withBody(messages: Messages, bytes: Buffer): Messages {
   return { ...messages, body, request: { ...messages.request, fields, framing: bytes.length } };
 }
 
-function* find(bytes: Buffer, { caller, messages, upstream }: Crossing): Steps<References | undefined> {
-  const contentType = fieldValue(messages.request.fields, 'content-type') ?? '';
-  const startsAsJson = isJsonStart(bytes);
-  if (/^multipart\//i.test(contentType) && !startsAsJson)
-    return yield* findInForm(bytes, contentType, caller.user);
-  const isJson = bytes.length === 0 || (startsAsJson && !/urlencoded|utf-?7/i.test(contentType));
+function* find(bytes: Buffer, crossing: Crossing): Steps<References | undefined> {
+  const contentType = fieldValue(crossing.messages.request.fields, 'content-type') ?? '';
+  if (/^multipart\//i.test(contentType) && !isJsonStart(bytes))
+    return yield* findInForm(bytes, contentType, crossing.caller.user);
+  if (bytes.length > 0 && /urlencoded|utf-?7/i.test(contentType)) return undefined;
+  return yield* findInMessage(bytes, crossing);
+}
+
+/** Searches a JSON body or a WebSocket's event. Returns undefined if the upstream could read it differently. */
+export function* findInMessage(bytes: Buffer, { caller, upstream }: Crossing): Steps<References | undefined> {
+  const isJson = bytes.length === 0 || isJsonStart(bytes);
   const isReadable = isJson && (!isGoogle(upstream) || (yield* new StrictQuoting().read(bytes)));
   return isReadable ? yield* findInJson(bytes, caller.user) : undefined;
 }

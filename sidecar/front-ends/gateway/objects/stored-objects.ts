@@ -1,8 +1,8 @@
 // Keeps apart what a gateway's callers store at an upstream, where they all share one account.
 //
-// An object that can be listed, such as a file, gets an owner (owned-objects.ts). Any other object, such as a response or
+// An object that its creator can list, such as an upload, gets an owner (owned-objects.ts). Any other, such as a response or
 // an MCP session, can be reached only by its id. That id is sealed to its creator (sealed-calls.ts), which needs no write.
-// An object with neither an owner nor a sealed id is shared, unless it is a job, such as a batch.
+// An object with neither is in no list. Whoever is given its id can use it, unless it is a job, such as a batch.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { reportFull, type TableMetrics } from '../../../../lib/runtime/full-tables.ts';
@@ -10,10 +10,10 @@ import { inSlices } from '../../../../lib/runtime/slices.ts';
 import type { Crossing } from '../../http/boundary.ts';
 import type { KeyRoute } from '../../http/key-routes.ts';
 import type { SocketEventFilter } from '../../http/socket-front-end.ts';
-import { type CheckedRequest, checkBody, NOT_READABLE } from './checked-body.ts';
+import { type CheckedRequest, checkBody, findInMessage, NOT_READABLE } from './checked-body.ts';
 import { NOT_OWNED, ownerStoreFailed } from './object-denials.ts';
 import type { OwnedObjects } from './owned-objects.ts';
-import { findInJson, type References } from './references.ts';
+import type { References } from './references.ts';
 import { withSealedIds, withSealedSession } from './sealed-calls.ts';
 import type { Seals } from './seals.ts';
 
@@ -32,8 +32,7 @@ export class StoredObjects {
   /** Passes or denies a call that borrows a provider's key. */
   passToProvider(crossing: Crossing, route: KeyRoute): void {
     const { messages, socket } = crossing;
-    if (socket === 'responses') this.#denyOnFailure(crossing, this.#passSocket(crossing));
-    else if (socket !== undefined) crossing.pass(messages, crossing.target);
+    if (socket !== undefined) this.#denyOnFailure(crossing, this.#passSocket(crossing));
     else {
       const room = crossing.claimMemory(messages);
       checkBody(crossing, route, (body) =>
@@ -54,11 +53,15 @@ export class StoredObjects {
     return this.#owned === undefined ? passOn(crossing) : this.#owned.pass(crossing, request);
   }
 
-  async #passSocket({ caller: { user }, messages, target, pass }: Crossing): Promise<void> {
-    const ids = await this.#seals.idsOf(user, false);
+  async #passSocket(crossing: Crossing): Promise<void> {
+    const { caller, messages, target, socket, pass } = crossing;
+    const { user } = caller;
+    // The ids that a voice session creates end with it, so they need no seal.
+    const ids = socket === 'responses' ? await this.#seals.idsOf(user, false) : undefined;
+    if (ids === undefined && this.#owned === undefined) return passOn(crossing);
     const check = async (event: Buffer): Promise<Buffer | Denial> => {
       const references = await new Promise<References | undefined>((resolve) =>
-        inSlices(findInJson(event, user), messages.connection, resolve),
+        inSlices(findInMessage(event, crossing), messages.connection, resolve),
       );
       if (references === undefined) return NOT_READABLE;
       if (await this.#owned?.hasForeign(user, [...references.owned])) return NOT_OWNED;

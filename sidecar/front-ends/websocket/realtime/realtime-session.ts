@@ -70,6 +70,10 @@ export class RealtimeSession implements Session {
     else socket.toUpstream(message);
   }
 
+  deny(_message: Message, response: HttpResponse): void {
+    closeDenied(this.#socket, response);
+  }
+
   fromUpstream(message: Message): void {
     const socket = this.#socket;
     const { data } = message;

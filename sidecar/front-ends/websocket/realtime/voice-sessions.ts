@@ -2,6 +2,7 @@
 // session is a single call.
 
 import type { Denial } from '../../../../core/denial/denial.ts';
+import type { HttpResponse } from '../../../protocol/protocol.ts';
 import { NO_BYTES } from '../../../transport/http1/body-piece.ts';
 import type { SocketRequest } from '../../http/socket-front-end.ts';
 import type { Handshake, ProxiedSocket, Session } from '../proxied-socket.ts';
@@ -66,6 +67,10 @@ class UnreadSession implements Session {
 
   fromAgent(message: Message): void {
     this.#socket.toUpstream(message);
+  }
+
+  deny(_message: Message, response: HttpResponse): void {
+    closeDenied(this.#socket, response);
   }
 
   fromUpstream(message: Message): void {

@@ -91,22 +91,11 @@ export class ResponsesSession implements Session {
     return this.#waiting.bytes;
   }
 
-  fromAgent(message: Message): void {
-    const { agent, request } = this.#socket;
-    const filtered = request.filter?.fromAgent(message.data);
-    if (filtered === undefined) {
-      this.#receive(message);
-      return;
-    }
-    agent.pauseDelivery(filtered);
-    void filtered.then((result) => {
-      agent.resumeDelivery(filtered);
-      if (Buffer.isBuffer(result)) this.#receive({ ...message, data: result });
-      else this.#deny(laneOf(message.data), this.#socket.record(result));
-    });
+  deny({ data }: Message, response: HttpResponse): void {
+    this.#deny(laneOf(data), response);
   }
 
-  #receive(message: Message): void {
+  fromAgent(message: Message): void {
     const event = EventFields.of(message.data);
     const type = event?.text('type') ?? '';
     if (event === undefined)

@@ -53,6 +53,7 @@ function toReply(answer: object | string | undefined): [number, string, string] 
 export async function startAccount() {
   const objects: Stored[] = [];
   const received: Received[] = [];
+  const socketEvents: string[] = [];
   const state = {
     key: ACCOUNT_KEY,
     beforeReply: undefined as (() => Promise<void>) | undefined,
@@ -162,6 +163,8 @@ export async function startAccount() {
   const sockets = new WebSocketServer({ server }).on('connection', (socket, { headers, url = '' }) => {
     received.push({ method: 'GET', url, headers, body: '' });
     socket.on('message', (message) => {
+      socketEvents.push(String(message));
+      if (!url.endsWith('/responses')) return;
       const missing = { type: 'error', status: 400, error: { code: 'previous_response_not_found' } };
       for (const event of respond(String(message))?.events ?? [missing]) socket.send(JSON.stringify(event));
     });
@@ -171,5 +174,5 @@ export async function startAccount() {
     for (const socket of sockets.clients) socket.terminate();
     server.close().closeAllConnections();
   };
-  return { url, objects, received, state, create, close };
+  return { url, objects, received, socketEvents, state, create, close };
 }
