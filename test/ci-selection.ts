@@ -157,6 +157,8 @@ const PROMISES = {
     'test/cli/gateway/objects/callers-apart.slow.test.ts',
     'test/cli/gateway/objects/every-route.slow.test.ts',
     'test/cli/gateway/objects/gemini-uploads.slow.test.ts',
+    'test/cli/gateway/objects/generated-files.slow.test.ts',
+    'test/cli/gateway/objects/voice-sessions.slow.test.ts',
   ],
   'no secret leaves in any mode': ['test/modes/secrets/secrets.system.test.ts'],
   'another account can read nothing, decide nothing, and borrow no key': [

@@ -13,7 +13,7 @@ import { routeOf } from '../../protocol/route.ts';
  * - part: uploads a piece of a file. Its body is never read.
  * - complete: creates a file from its pieces.
  * - batch: creates a batch.
- * - poll: returns the state of a batch, which names its result files.
+ * - poll: returns the state of a batch or an operation, which names its result files.
  * - list, use, delete: lists such objects, reads or changes one, or deletes one.
  * - opened: unknown, but allowed by --key-routes.
  */
@@ -57,7 +57,7 @@ const MODEL = '(?:/publishers/NAME)?/models/[\\w.@-]+';
  * and `NAME` is any other segment. Metered routes need no pattern unless they store objects.
  */
 const PATTERNS: readonly (readonly [KeyRouteKind, string])[] = [
-  ['use', `GET ${MODEL}/operations/ID`],
+  ['poll', `GET ${MODEL}/operations/ID`],
   ['call', '(?:GET|HEAD) (?:/publishers/NAME)?/models(?:/(?!.*operations).+)?'],
   ['call', '(?:GET|HEAD) /api/(?:hello|ps|tags|version)'],
   ['call', 'POST /(?:messages/count_tokens|(?:responses|chat/completions)/input_tokens)'],

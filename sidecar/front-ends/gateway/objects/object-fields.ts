@@ -1,9 +1,10 @@
 // Reads the stored objects that a provider returns. Providers name the same things differently.
 
 import { DAY_MS } from '../../../../core/common/time-units.ts';
-import { type JsonObject, mapOf, textOf } from '../../../protocol/json/json.ts';
+import { type JsonObject, mapOf, mapsOf, textOf } from '../../../protocol/json/json.ts';
 
 const ID = /(?:^|\/)([\w-]{1,200})$/;
+const VIDEO_URI = /\/files\/([\w-]{1,200})(?![\w-])/;
 
 /** The purposes of the files that OpenAI and Mistral write themselves. */
 const GENERATED_PURPOSE = /_output$|_error$|[-_]results?$/;
@@ -57,16 +58,15 @@ export function batchOfResult(id: string): string | undefined {
   return /^batch-(.+)/.exec(id)?.[1];
 }
 
-/**
- * Whether an object may belong to a caller although no owner was found. The provider writes some files itself. Google
- * also lets a caller omit fields from a list, such as the id or the source of a file.
- */
-export function mayBeUnrecorded(object: JsonObject): boolean {
-  const { purpose, downloadable, name, source } = object;
+/** The files that a Veo operation has generated at Gemini. */
+export function videosOf({ response }: JsonObject): string[] {
+  const { generatedSamples } = mapOf(mapOf(response).generateVideoResponse);
+  return mapsOf(generatedSamples).flatMap(({ video }) => VIDEO_URI.exec(textOf(mapOf(video).uri))?.[1] ?? []);
+}
+
+/** Whether a file may be the result of a job. It then gets its owner only when that job is polled. */
+export function mayBeResult({ purpose, name, source }: JsonObject): boolean {
   return (
-    idOf(object) === undefined ||
-    GENERATED_PURPOSE.test(textOf(purpose)) ||
-    downloadable === true ||
-    (textOf(name).startsWith('files/') && source !== 'UPLOADED')
+    GENERATED_PURPOSE.test(textOf(purpose)) || (textOf(name).startsWith('files/') && source !== 'UPLOADED')
   );
 }

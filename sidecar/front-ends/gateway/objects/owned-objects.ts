@@ -1,4 +1,4 @@
-// The rules for objects that have an owner: only their creator may name them, and a list shows no other user's.
+// The rules for objects that have an owner: only their creator may name them, and a list shows only the caller's.
 //
 // Invariant: the end of a record shares nothing. A file's or a cache's ends after the object, and nobody may use a job
 // that has no owner.
@@ -78,7 +78,7 @@ export class OwnedObjects {
       );
     if (kind === 'delete') return toResponses().passAndRecord(() => this.#release(id));
     if (kind === 'poll')
-      return toResponses().passAndRecord((batch) => this.#results.recordPolled(batch, user, toResponses()));
+      return toResponses().passAndRecord((job) => this.#results.recordPolled(job, user, toResponses()));
     const mayExtend = life === 'cache' && crossing.messages.request.method === 'PATCH';
     if (mayExtend && (await owners.find([id])).has(id))
       return passExtension({ id, user, owners, responses: toResponses() });

@@ -9,7 +9,7 @@ import { isSealed, SEALED_KIND } from './id-seal.ts';
 
 /** The fields whose values may be sealed. */
 export const SEALED_FIELDS =
-  '(?:previous_|comparison_)?(?:response|interaction)_id|(?:conversation|container)(?:_id)?|id';
+  '(?:previous_|comparison_)?(?:response|interaction)_id|(?:conversation|container)(?:_id)?|(?:file_)?id';
 
 /** The fields that hold the id of an object with an owner, or a list of such ids. */
 const ID_FIELDS =

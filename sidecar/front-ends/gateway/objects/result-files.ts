@@ -1,16 +1,16 @@
-// Records the owner of the files to which a provider writes a batch's results. A batch names them even after they are
+// Records the owner of the files to which a provider writes a job's results. A batch names them even after they are
 // gone, and only their own descriptions say when they expire.
 
 import { BoundedMap } from '../../../../core/common/bounded-map.ts';
 import type { JsonObject } from '../../../protocol/json/json.ts';
 import { detached } from '../../../transport/http1/fields.ts';
-import { batchOfResult, obsoleteMsOf, resultFilesOf } from './object-fields.ts';
+import { batchOfResult, obsoleteMsOf, resultFilesOf, videosOf } from './object-fields.ts';
 import type { OwnedResponses } from './owned-responses.ts';
 import type { Owners } from './owners.ts';
 
 const MAX_GONE = 50_000;
 
-/** Each method takes batches that belong to `user`, and rejects with a Problem if the store is unavailable or full. */
+/** Each method takes jobs that belong to `user`, and rejects with a Problem if the store is unavailable or full. */
 export class ResultFiles {
   readonly #owners: Owners;
   /** The files that the provider no longer has, so that not every list asks for them again. */
@@ -21,8 +21,11 @@ export class ResultFiles {
   }
 
   /** Also looks up the files that have a record, because an earlier lookup may have failed. */
-  async recordPolled(batch: JsonObject, user: string, responses: OwnedResponses): Promise<void> {
-    const ids = resultFilesOf(batch);
+  async recordPolled(job: JsonObject, user: string, responses: OwnedResponses): Promise<void> {
+    // Gemini keeps a video for less time than a job has its owner.
+    for (const id of videosOf(job))
+      await this.#owners.claim(id, { user, obsoleteMs: this.#owners.jobObsoleteMs });
+    const ids = resultFilesOf(job);
     const found = await this.#owners.find(ids);
     for (const id of ids) {
       if (!found.has(id)) await this.#recordNew(id, user, responses);

@@ -113,9 +113,13 @@ function isRequestBody(kind: KeyRouteKind, body: Buffer): boolean {
   return kind !== 'upload' || FOR_BATCH.test(body.toString('latin1'));
 }
 
-/** Of the other model calls, only Anthropic's return such an id: that of the container in which they run code. */
-function mayReturnIds(kind: KeyRouteKind, path: string, hasContainer: boolean): boolean {
-  return kind === 'sealed' ? !path.endsWith('/content') : kind === 'call' && hasContainer;
+/**
+ * Outside the sealed routes, only Anthropic returns such ids: those of the container in which a call runs code, and of the
+ * files that the code writes.
+ */
+function mayReturnIds(kind: KeyRouteKind, path: string, usesContainer: boolean): boolean {
+  if (path.endsWith('/content')) return false;
+  return kind === 'sealed' || (usesContainer && (kind === 'call' || kind === 'use' || kind === 'delete'));
 }
 
 function withOpenedPath(target: Crossing['target'], ids: SealedIds): Crossing['target'] {

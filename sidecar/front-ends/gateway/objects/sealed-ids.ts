@@ -18,6 +18,9 @@ const OWN_PATHS = ['', 'response', 'interaction'];
 /** These fields hold a caller's or a model's own data, in which nothing is an id of the provider. */
 const DATA_FIELDS = new Set(['args', 'arguments', 'input', 'metadata', 'parameters', 'result', 'schema']);
 
+/** Where Anthropic's responses and events name a file that code has written. Any other `file_id` is one of the request's. */
+const GENERATED_FILE_PATHS = ['content,content,content', 'content_block,content,content'];
+
 /** The field that is added beside a sealed id, with the provider's own. */
 const PLAIN_ID_FIELD = 'upstream_id';
 
@@ -99,6 +102,7 @@ export class SealedIds {
       const name = this.seal(id);
       return this.#showsPlainId && name !== id ? `${name}","${PLAIN_ID_FIELD}":"${id}` : name;
     }
+    if (field === 'file_id' && GENERATED_FILE_PATHS.includes(toPath().join())) return this.seal(id);
     const isId = this.#names.has(id) || (kinds.test(id) && !toPath().some((name) => DATA_FIELDS.has(name)));
     return isId ? this.seal(id) : id;
   }

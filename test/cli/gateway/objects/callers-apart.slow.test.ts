@@ -131,11 +131,25 @@ describe('a file', () => {
     );
   });
 
-  it('that was made elsewhere is shared', async () => {
+  it('whose upload the gateway did not live to record is listed for nobody', async () => {
+    const { account } = gateway;
+    account.state.beforeReply = () => {
+      account.state.beforeReply = undefined;
+      return gateway.restart();
+    };
+    await expect(upload('ann', 'orphaned')).rejects.toThrow('Connection error');
+    const orphan = await until(
+      () => account.objects.find(({ content }) => content.includes('orphaned')),
+      Boolean,
+    );
+    expect(await idsOf(openai('ben').files.list())).not.toContain(orphan?.id);
+  });
+
+  it('that was made elsewhere is shared with those who are given its id', async () => {
     const { id } = gateway.account.create('/files', 'handbook');
     for (const user of ['ann', 'ben'] as const) {
       expect(await (await openai(user).files.content(id)).text()).toBe('handbook');
-      expect(await idsOf(openai(user).files.list())).toContain(id);
+      expect(await idsOf(openai(user).files.list())).not.toContain(id);
     }
   });
 });

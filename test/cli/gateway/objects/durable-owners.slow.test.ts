@@ -131,14 +131,6 @@ it('a poll or a list reveals the results of a batch only once they have an owner
   expect((await send(`GET /openai/v1/batches/${id}`)).status).toBe(200);
 });
 
-it('a new object without an owner is not listed, because another replica may be about to record one', async () => {
-  const createdAgo = (seconds: number) =>
-    gateway.account.create('/vector_stores', '', { created_at: Math.floor(Date.now() / 1_000) - seconds }).id;
-  const [old, recent] = [createdAgo(3_600), createdAgo(0)];
-  const { text } = await send('GET /openai/v1/vector_stores');
-  expect([text.includes(old), text.includes(recent)]).toEqual([true, false]);
-});
-
 it.each([
   ['too large to buffer', JSON.stringify({ id: 'file-new', padding: ' '.repeat(9 * 2 ** 20) })],
   ['not JSON', 'data: {"id":"file-new"}\n\n'],

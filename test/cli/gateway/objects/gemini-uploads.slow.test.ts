@@ -79,13 +79,13 @@ describe('an uploaded file', () => {
     expect(await startBatch('ben', divided)).toBe(403);
   });
 
-  it('that was made elsewhere is listed for everyone, unlike a file that a model has generated', async () => {
-    const [shared, generated] = ['UPLOADED', 'GENERATED'].map(
-      (source) => `files/${gateway.account.create('/v1beta/files', '', { source }).id}`,
-    );
-    expect(await listOf('ben')).toContain(shared);
-    expect(await listOf('ben')).not.toContain(generated);
-  });
+  it.each(['UPLOADED', 'GENERATED'])(
+    'that has no owner and the source %s is listed for nobody',
+    async (source) => {
+      const { id } = gateway.account.create('/v1beta/files', '', { source });
+      expect(await listOf('ben')).not.toContain(`files/${id}`);
+    },
+  );
 });
 
 it.each(['', '/run/r1', '/@bot'])(

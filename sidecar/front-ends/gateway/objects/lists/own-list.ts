@@ -1,13 +1,14 @@
-// Reduces a provider's list of objects to those that a caller may see.
+// Reduces a provider's list of objects to those that a caller owns. An object without an owner may be a caller's whose
+// record was lost, so no list reveals its id.
 //
-// SDKs stop at an empty page, so the gateway requests further pages itself until one has an object to show. Only the
-// provider knows the shared objects, so a page is skipped only if this replica has read it before.
+// SDKs stop at an empty page, so the gateway requests further pages itself until one has an object to show. A page is
+// skipped only if this replica has read it before.
 
 import { MAX_OBJECTS } from '../../../../../core/gateway/owner-bounds.ts';
 import { Problem } from '../../../../../lib/runtime/problem.ts';
 import type { JsonObject } from '../../../../protocol/json/json.ts';
 import type { ObjectLife } from '../../../http/key-routes.ts';
-import { createdMsOf, idOf, mayBeUnrecorded } from '../object-fields.ts';
+import { createdMsOf, idOf, mayBeResult } from '../object-fields.ts';
 import type { Owners } from '../owners.ts';
 import type { ListSource } from './list-source.ts';
 import {
@@ -28,7 +29,7 @@ const MAX_PAGES = (2 * MAX_OBJECTS.gateway) / COMMON_PAGE_SIZE;
 /** After this many failed shortcuts, the others have probably expired too. Reading the pages renews them. */
 const MAX_MISSES = 3;
 
-/** Stands for the owner of a job whose record has ended, so that every user's list skips it. */
+/** Stands for the owner of an object that will not get one, so that every user's list skips it. */
 const NO_USER = '';
 
 const TOO_LONG = `the next ${MAX_PAGES} pages of the list have only objects of other users; fetch your objects by id`;
@@ -45,7 +46,7 @@ export type OwnListParts = {
   recordResults(batches: readonly JsonObject[]): Promise<void>;
 };
 
-/** `shown` are the caller's own objects, and those that all callers share. */
+/** `shown` are the caller's own objects. */
 type ReadPage = {
   readonly page: Page;
   readonly query: URLSearchParams;
@@ -109,7 +110,7 @@ export class OwnList {
 
   /** `previous` is the object before the page, if it is known. */
   async #select(page: Page, query: URLSearchParams, previous?: JsonObject): Promise<ReadPage> {
-    const { owners, seen, life } = this.#parts;
+    const { owners, seen, life, user } = this.#parts;
     const neighbors = [...(previous === undefined ? [] : [previous]), ...page.items];
     const isSaved = (item: JsonObject): boolean => !owners.isUnsaved(idOf(item) ?? '');
     const items = page.items.filter(isSaved);
@@ -119,16 +120,9 @@ export class OwnList {
       const createdMs = createdMsOf(item);
       if (owners.isRecent(createdMs)) return undefined;
       // The list cannot end at such a job, because the records that 0.7 has stored for older ones have no end.
-      const isPastRecord = life === 'job' && owners.hasJobRecordEnded(createdMs);
-      return ownerOf(item) ?? (isPastRecord ? NO_USER : undefined);
+      const staysUnowned = life === 'job' ? owners.hasJobRecordEnded(createdMs) : !mayBeResult(item);
+      return ownerOf(item) ?? (staysUnowned && isSaved(item) ? NO_USER : undefined);
     });
-    return { page, query, shown: items.filter((item) => this.#isVisible(item, ownerOf(item))) };
-  }
-
-  #isVisible(item: JsonObject, owner: string | undefined): boolean {
-    if (owner !== undefined || this.#parts.life === 'job') return owner === this.#parts.user;
-    // An object without an owner is shared, unless the provider may have created it for someone, or its owner may not be
-    // stored yet.
-    return !mayBeUnrecorded(item) && !this.#parts.owners.isRecent(createdMsOf(item));
+    return { page, query, shown: items.filter((item) => ownerOf(item) === user) };
   }
 }

@@ -63,16 +63,16 @@ const range = (from: number, length: number) => Array.from({ length }, (_, at) =
 const positionOf = (text: string) => Number(/\d+$/.exec(text)?.[0]);
 
 type Account = {
-  /** The positions of ann's objects in the list, which begins with the newest. All but these and `shared` are ben's. */
+  /** The positions of ann's objects in the list, which begins with the newest. All but these and `unowned` are ben's. */
   readonly own: readonly number[];
-  readonly shared?: readonly number[];
+  readonly unowned?: readonly number[];
   readonly total?: number;
   readonly life?: ObjectLife;
   readonly secondsAt?: (position: number) => number;
 };
 
 /** Returns one replica's view of an account. `provider` changes how later requests are served. */
-function open(api: Api, { own, shared = [], total = TOTAL, life, secondsAt = (at) => 1e9 - at }: Account) {
+function open(api: Api, { own, unowned = [], total = TOTAL, life, secondsAt = (at) => 1e9 - at }: Account) {
   const [sizeName, cursorName] = api.parameters;
   const provider = {
     total,
@@ -82,7 +82,7 @@ function open(api: Api, { own, shared = [], total = TOTAL, life, secondsAt = (at
   const clock = testClock();
   const stopped = new AbortController();
   onTestFinished(() => stopped.abort());
-  const ownerAt = (at: number) => (shared.includes(at) ? undefined : own.includes(at) ? 'ann' : 'ben');
+  const ownerAt = (at: number) => (unowned.includes(at) ? undefined : own.includes(at) ? 'ann' : 'ben');
   const store: Pick<OwnerStore, 'ownersOf'> = { ownersOf: async (keys) => keys.map(positionOf).map(ownerAt) };
   const lists = new OwnedLists(
     new Owners(store as OwnerStore, { clock, signal: stopped.signal, say: () => undefined }),
@@ -146,17 +146,17 @@ describe.each([
   ["Anthropic's files", ANTHROPIC, 20_000],
   ["Gemini's files", GEMINI, TOTAL],
 ])('among very many of %s', (_, api, total) => {
-  it('a caller gets its own and the shared ones in order, for few requests once a replica has read the list', async () => {
-    const [own, shared] = [
+  it('a caller gets only its own, in order, for few requests once a replica has read the list', async () => {
+    const [own, unowned] = [
       [3, ...range(20, 25), ...range(total - 15, 14)],
-      [total / 2, total - 1],
+      [...range(total / 2, 5_000), total - 1],
     ];
-    const { list } = open(api, { own, shared, total });
+    const { list } = open(api, { own, unowned, total });
     const first = await list();
-    expect(first.all).toEqual([...own, ...shared].sort((a, b) => a - b));
+    expect(first.all).toEqual(own);
     expect(Math.max(...first.pages.map(({ length }) => length))).toBe(PAGE);
     const [again, other] = [await list(), await list('cy')];
-    expect([again.all, other.all]).toEqual([first.all, shared]);
+    expect([again.all, other.all]).toEqual([own, []]);
     expect(again.requestsMs.length + other.requestsMs.length).toBeLessThan(50);
   });
 });
@@ -164,9 +164,9 @@ describe.each([
 describe('a list of batches, most of which are too old to have an owner', () => {
   function openBatches(own: readonly number[]) {
     const nowSeconds = Math.floor(testClock().wallMs() / 1_000);
-    const shared = [5, ...range(1_440, 2_000)].filter((at) => !own.includes(at));
+    const unowned = [5, ...range(1_440, 2_000)].filter((at) => !own.includes(at));
     const secondsAt = (at: number) => nowSeconds - 3_600 * (at + 1);
-    return open(openai('/v1/batches', 'batch_', 100), { own, shared, total: 3_440, life: 'job', secondsAt });
+    return open(openai('/v1/batches', 'batch_', 100), { own, unowned, total: 3_440, life: 'job', secondsAt });
   }
 
   it('shows the older ones that 0.7 has recorded without an end, and none without an owner', async () => {
@@ -185,10 +185,26 @@ describe('a list that a replica has read before', () => {
   const account = { own: [0, 2_010], total: 3_000 };
 
   it('shows the objects that have since been added at its end', async () => {
-    const { list, provider } = open(GEMINI, { ...account, shared: [3_500], secondsAt: (at) => 1e9 + at });
+    const { list, provider } = open(GEMINI, {
+      ...account,
+      own: [...account.own, 3_500],
+      secondsAt: (at) => 1e9 + at,
+    });
     await list();
     provider.total = 4_000;
     expect((await list()).all).toEqual([0, 2_010, 3_500]);
+  });
+
+  it("shows a batch's result once that has an owner", async () => {
+    const api = {
+      ...GEMINI,
+      toObject: (id: string, at: number) => ({ ...GEMINI.toObject(id, at), source: 'GENERATED' }),
+    };
+    const unowned = [2_010];
+    const { list } = open(api, { ...account, unowned });
+    expect((await list()).all).toEqual([0]);
+    unowned.pop();
+    expect((await list()).all).toEqual([0, 2_010]);
   });
 
   it('is complete if its tokens have expired or moved', async () => {

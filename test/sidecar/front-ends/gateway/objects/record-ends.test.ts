@@ -360,3 +360,15 @@ describe('the record of a result file', () => {
     expect(await store.ownersOf(['batch-batch'])).toEqual([undefined]);
   });
 });
+
+it("the record of Veo's video ends too", async () => {
+  const { clock, store, send } = start();
+  const generatedSamples = [{ video: { uri: 'https://host/v1beta/files/clip:download?alt=media' } }];
+  await send('ann', `POST ${VEO}:predictLongRunning`, [{ name: 'operations/ID' }]);
+  await send('ann', `GET ${VEO}/operations/ID`, [
+    { response: { generateVideoResponse: { generatedSamples } } },
+  ]);
+  expect(await send('ben', 'GET /v1beta/files/clip:download')).toBe(DENIED);
+  clock.advance(JOB_RECORD_MS + HOUR_MS);
+  expect(await store.ownersOf(['clip'])).toEqual([undefined]);
+});

@@ -31,3 +31,19 @@ describe.each([
     );
   });
 });
+
+it.each([
+  ['a body', (block: object) => JSON.stringify({ content: [block] })],
+  ['a stream', (block: object) => `data: ${JSON.stringify({ index: 0, content_block: block })}\n\n`],
+])('in %s, only the id of a file that code has written is sealed', (_, format) => {
+  const sealIn = (block: object) =>
+    new SealedIds(seal, 'ann', true).sealIn(Buffer.from(format(block))).toString();
+  const resultOf = (file_id: string) => ({ content: { content: [{ file_id }] } });
+  expect(sealIn(resultOf('file_1'))).toBe(format(resultOf(seal.seal('file_1', 'ann'))));
+  const others = [
+    { citations: [{ file_id: 'file_1' }] },
+    { file_id: 'file_1' },
+    { input: resultOf('file_1') },
+  ];
+  expect(others.map(sealIn)).toEqual(others.map(format));
+});
