@@ -43,10 +43,13 @@ export function isForeignKey(provider: string, key: string): boolean {
   return ISSUED_KEYS[provider]?.test(key) === false;
 }
 
+/** A key that is random from its first character, such as Azure's or Mistral's, or a UUID. A JWT begins with `eyJ`. */
+const BARE_KEY = /^(?!eyJ)(?:[A-Za-z\d+/]{24}|[\da-f]{8}(?:-[\da-f]{4}){3}-)/;
+
 /**
- * Like `isForeignKey`, but only for a key with a known prefix. A provider may introduce new kinds of tokens, and an
- * agent that holds one must keep working.
+ * Like `isForeignKey`, but false for a JWT and for a key with an unknown prefix. A provider may introduce new kinds of
+ * tokens, and an agent that holds one must keep working.
  */
 export function isOtherIssuersKey(provider: string, key: string): boolean {
-  return isForeignKey(provider, key) && publicPrefixOf(key) !== '';
+  return isForeignKey(provider, key) && (publicPrefixOf(key) !== '' || BARE_KEY.test(key));
 }

@@ -179,6 +179,12 @@ describe("a provider's key", () => {
 it.each([
   ['sk-ZmFrZS1saXRlbGxtLWtleQ', false, 403],
   ['sk-or-v1-0123456789abcdef0123', false, 403],
+  ['0123456789abcdef0123456789abcdef', false, 403],
+  ['ZmFrZS1wb3J0+2V5LWZvci1hLXRlc3Q=', false, 403],
+  ['a1b2c3d4-0000-4000-8000-0123456789ab', false, 403],
+  ['0123456789abcdef0123456789abcdef', true, 502],
+  ['eyJhbGciOiJSUzI1NiIsInR5cCI6IkpXVCJ9.e30.c2ln', false, 502],
+  ['proxy-managed', false, 502],
   ['sk-ZmFrZS1saXRlbGxtLWtleQ', true, 502],
   ['sk-proj-0123456789abcdef0123', false, 502],
   ['ek_0123456789abcdef0123', false, 502],
