@@ -143,8 +143,6 @@ const UNTOUCHED: readonly (readonly [Env, string, string?])[] = [
   [{ GOOGLE_GENAI_USE_VERTEXAI: 'true' }, 'GOOGLE_VERTEX_BASE_URL'],
   [{ GROQ_API_KEY: 'k' }, 'GROQ_BASE_URL', 'groq=https://other.test'],
   [{ GROQ_API_KEY: 'k', GROQ_API_BASE: 'https://gw.test' }, 'GROQ_BASE_URL'],
-  [{ GROQ_BASE_URL: 'https://a.test', GROQ_API_BASE: 'https://b.test' }, 'GROQ_BASE_URL'],
-  [{ VLLM_BASE_URL: 'not a URL' }, 'VLLM_BASE_URL'],
   [{ OLLAMA_HOST: '0.0.0.0:11434' }, 'OLLAMA_HOST'],
 ];
 
@@ -157,13 +155,25 @@ describe.each([onLaptop, inPod])('provider addresses with %o', (govern) => {
   );
 });
 
-it('an ambiguous address triggers a warning but does not fail the run', () => {
-  const env = { VLLM_BASE_URL: 'not a URL' };
-  expect(allUpstreams(env, 0).kind).toBe('found');
-  expect(describeUnclearProviders(env)).toMatch(
-    /^flyball: warning: calls to vllm are not governed.*vllm=vllm\+URL\n$/,
-  );
-  expect(inPod(env).warnings).toEqual([expect.stringMatching(/to vllm are not governed.*vllm=vllm\+URL$/)]);
+it.each<[string, Env]>([
+  ['vllm', { VLLM_BASE_URL: 'not a URL' }],
+  ['groq', { GROQ_BASE_URL: 'https://a.test', GROQ_API_BASE: 'https://b.test' }],
+])(
+  'an unusable address of %s stays unchanged in a run, with a warning, and gets a pod rejected',
+  (name, env) => {
+    expect(allUpstreams(env, 0).kind).toBe('found');
+    expect(onLaptop(env).agent).toMatchObject(env);
+    expect(describeUnclearProviders(env)).toMatch(
+      new RegExp(`^flyball: warning: calls to ${name} are not governed.*${name}=${name}\\+URL\n$`),
+    );
+    expect(() => inPod(env)).toThrow(`flyball.dev/upstreams: ${name}=${name}+URL`);
+  },
+);
+
+it('a pod whose Secret has an unusable address does not reach the provider', () => {
+  const { agent, sidecar } = fromSecret({ AZURE_OPENAI_ENDPOINT: 'https://a.test/?api-version=1' });
+  expect(agent.AZURE_OPENAI_ENDPOINT).toMatch(/^http:..127.0.0.1:15580/);
+  expect(destinationOf(`${agent.AZURE_OPENAI_ENDPOINT}/openai/files`, sidecar)).toBe('nowhere');
 });
 
 it('a plain upstream named like a provider triggers a hint', () => {
