@@ -28,11 +28,11 @@ import {
   inheritedBaseUrls,
   isServerOf,
   namedVariables,
-  type OwnAddress,
   type OwnVariable,
   ownAddress,
   ownAwsKeys,
   ownProxy,
+  type ProviderEndpoint,
 } from './own-variables.ts';
 import type { Container, EnvVariable } from './pod.ts';
 import { POD_KEYS, type PodKeyValues } from './pod-keys.ts';
@@ -264,7 +264,7 @@ function routeProviders(
   }
   const providers = known.map((provider) => {
     const isAnnotated = upstreams?.has(provider.name) === true;
-    const own: OwnAddress = isAnnotated
+    const own: ProviderEndpoint = isAnnotated
       ? { kind: 'known', variables: [] }
       : ownAddress(container, provider, SIDECAR_ORIGIN);
     return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
@@ -291,7 +291,7 @@ function routeProviders(
 /** Explains why a container's calls to some providers cannot be routed. `api` is the prefix of an upstream's URL. */
 function describeUnrouted(
   container: Container,
-  providers: readonly { readonly provider: string; readonly own: OwnAddress; readonly api: string }[],
+  providers: readonly { readonly provider: string; readonly own: ProviderEndpoint; readonly api: string }[],
 ): Pick<ContainerPatches, 'problems' | 'warnings'> {
   const problems: string[] = [];
   const warnings: string[] = [];

@@ -22,7 +22,7 @@ type OwnVariables =
   | { readonly kind: 'unusable'; readonly problem: string };
 
 /** What a container's variables say about one provider's endpoint. */
-export type OwnAddress =
+export type ProviderEndpoint =
   | OwnVariables
   /** The user has pointed a base URL at the sidecar. */
   | { readonly kind: 'sidecar' }
@@ -56,7 +56,11 @@ function isSet(env: Container['env'], name: string): boolean {
 }
 
 /** The variables that set one provider's endpoint. `sidecar` is the sidecar's origin. */
-export function ownAddress(container: Container, provider: ProviderAddress, sidecar: string): OwnAddress {
+export function ownAddress(
+  container: Container,
+  provider: ProviderAddress,
+  sidecar: string,
+): ProviderEndpoint {
   const { catalog, url = catalog && defaultOrigin(catalog), derivedUrl, baseUrlVariables } = provider;
   const own = ownBaseUrls(container, provider, sidecar);
   if (own.kind !== 'known' || baseUrlVariables.some((name) => isSet(container.env, name))) return own;
@@ -76,7 +80,7 @@ export function ownAddress(container: Container, provider: ProviderAddress, side
 }
 
 /** The base URLs for one provider. `sidecar` is the sidecar's origin, which a user may have set by hand. */
-function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: string): OwnAddress {
+function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: string): ProviderEndpoint {
   const { baseUrlVariables } = provider;
   // Only these variables are overridden, so the others do not matter.
   const named = hasSeparateVariables(provider)
