@@ -16,7 +16,7 @@ import type { OwnerStore } from '../front-ends/gateway/objects/owner-store.ts';
 import { OWNERS_LAYOUT, SqliteOwnerStore } from '../front-ends/gateway/objects/sqlite-owner-store.ts';
 import type { GatewayKeys } from '../state/gateway-keys.ts';
 import { distinctFolders, listKnownFolders, noteGatewayFolder } from '../state/known-folders.ts';
-import type { State } from '../state/open-state.ts';
+import { type State, type StateSettings, toStatePlace } from '../state/open-state.ts';
 import { KEYS_LAYOUT, SqliteKeyStore } from '../state/sqlite-key-store.ts';
 import type { OpenedParts } from './sidecar-parts.ts';
 
@@ -30,6 +30,7 @@ type Context = ProcessContext & { readonly log: Log };
  * @throws Problem if a gateway has no usable state folder.
  */
 export function openGatewayStores(
+  settings: StateSettings,
   { gateway, state }: OpenedParts,
   control: ControlPlane | undefined,
   context: Context & { readonly metrics: TableMetrics },
@@ -47,12 +48,21 @@ export function openGatewayStores(
     return owners;
   }
   if (control.keys !== undefined) gateway?.keys.connect(control.keys);
-  if (gateway === undefined || state.folder === undefined) return control.gatewayStore;
-  const owners = new MovedOwners(state.folder, control.gatewayStore, context.clock);
+  const folder = gateway && findFolderBeforeMove(settings, state);
+  if (folder === undefined) return control.gatewayStore;
+  const owners = new MovedOwners(folder, control.gatewayStore, context.clock);
   const stopped = new AbortController();
   context.lifecycle.onStop('object owners', () => stopped.abort(), 0);
   void owners.copy(context.log, stopped.signal);
   return owners;
+}
+
+/** Returns the folder in which this gateway may have saved its state while it had no control plane. */
+export function findFolderBeforeMove({ state }: StateSettings, { userFolder }: State): string | undefined {
+  const place = toStatePlace({ state }, userFolder);
+  if (place.kind !== 'folder') return undefined;
+  // The default folder may have been used only by the user's runs.
+  return place.isNamed || existsSync(join(place.folder, KEYS_LAYOUT.name)) ? place.folder : undefined;
 }
 
 /**

@@ -1,15 +1,12 @@
 // Gives a gateway's control plane the spending that the gateway has saved without one.
 
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { ProcessContext } from '../../lib/runtime/lifecycle.ts';
 import type { Governor } from '../call/governor.ts';
 import type { ControlPlane } from '../control/control-plane.ts';
 import { UsageMover } from '../control/usage-mover.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
-import { toStatePlace } from '../state/open-state.ts';
-import { KEYS_LAYOUT } from '../state/sqlite-key-store.ts';
 import { readFolderSpending } from '../state/usage/folder-spending.ts';
+import { findFolderBeforeMove } from './gateway-stores.ts';
 import type { OpenedParts } from './sidecar-parts.ts';
 
 /**
@@ -24,11 +21,9 @@ export async function moveUsage(
   { control, governor: { active } }: { readonly control: ControlPlane; readonly governor: Governor },
   { clock, lifecycle }: ProcessContext,
 ): Promise<void> {
-  const place = toStatePlace({ state: settings.state }, state.userFolder);
-  if (gateway === undefined || place.kind !== 'folder') return;
-  // The default folder may have been used only by the user's runs.
-  if (!place.isNamed && !existsSync(join(place.folder, KEYS_LAYOUT.name))) return;
-  const spending = readFolderSpending(place.folder, clock.wallMs());
+  const folder = gateway && findFolderBeforeMove(settings, state);
+  if (folder === undefined) return;
+  const spending = readFolderSpending(folder, clock.wallMs());
   if (spending.keys.length === 0) return;
   const mover = new UsageMover(spending, {
     namespace: workload.tenant,

@@ -154,7 +154,7 @@ async function start(
   const { notes, withheld } = openRecordStores(parts, clock);
   const governorParts = await openGovernor(settings, parts, { ...context, saved, notes });
   const { governor, control } = governorParts;
-  const objectOwners = openGatewayStores(parts, control, context);
+  const objectOwners = openGatewayStores(settings, parts, control, context);
   const { prices, priceIdentity, userTokens } = await openSettings(settings, parts, control, {
     ...context,
     requirePolicy: (needsPolicy) => governor.active.requirePolicy(needsPolicy),

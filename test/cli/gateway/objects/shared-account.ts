@@ -11,7 +11,11 @@ export type SharedAccount = Awaited<ReturnType<typeof startSharedAccount>>;
 
 /** `upstreams` maps each name to its --upstream value, in which `URL` stands for the account. All get the key,
  * in the form that a name such as `git:basic:bot` states. */
-export async function startSharedAccount(upstreams: Record<string, string>, flags: readonly string[] = []) {
+export async function startSharedAccount(
+  upstreams: Record<string, string>,
+  flags: readonly string[] = [],
+  namesState = true,
+) {
   const account = await startAccount();
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const folder = createFolder({
@@ -21,7 +25,12 @@ export async function startSharedAccount(upstreams: Record<string, string>, flag
   });
   const words = [
     ...['--user-keys', folder.pathOf('keys.pem')],
-    ...['--listen', '127.0.0.1:0', '--plain-http', '--state', folder.pathOf('state')],
+    ...[
+      '--listen',
+      '127.0.0.1:0',
+      '--plain-http',
+      ...(namesState ? ['--state', folder.pathOf('state')] : []),
+    ],
     ...Object.entries(upstreams).flatMap(([name, value]) => [
       '--upstream',
       `${name.replace(/:.*/, '')}=${value.replace('URL', account.url)}`,
@@ -32,7 +41,10 @@ export async function startSharedAccount(upstreams: Record<string, string>, flag
     const alone = more.includes('--control')
       ? []
       : ['--policies', folder.pathOf('policy.yaml'), '--page-port', 'off'];
-    const server = await startServe([...alone, ...words, ...more], { FLYBALL_PROVIDER_KEYS: keys.join() });
+    const server = await startServe([...alone, ...words, ...more], {
+      FLYBALL_PROVIDER_KEYS: keys.join(),
+      ...(!namesState && { XDG_STATE_HOME: folder.pathOf('default') }),
+    });
     const [, url = ''] = /can connect at (\S+)/.exec(await server.said('TOKEN COMMAND')) ?? [];
     return { server, url };
   };
