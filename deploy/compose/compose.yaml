@@ -18,8 +18,6 @@ services:
       test: [CMD, node, -e, "fetch('http://127.0.0.1:15582/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
       interval: 10s
       start_period: 30s
-      # The agent waits for the first check. This needs Docker 25 or later.
-      start_interval: 1s
     read_only: true
     tmpfs: [/tmp]
     cap_drop: [ALL]

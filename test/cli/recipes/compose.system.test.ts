@@ -21,7 +21,7 @@ const response = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', 
 console.log('agent', response.status, process.env.OPENAI_API_KEY);
 `;
 
-/** The mock provider runs as a third container. Health is checked often, because Debian's Docker 20.10 ignores `start_interval`. */
+/** The mock provider runs as a third container. Health is checked often, because each start waits for the first check. */
 const OVERRIDE = `services:
   flyball:
     environment: {OPENAI_BASE_URL: 'http://provider:9000/v1'}
