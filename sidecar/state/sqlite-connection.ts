@@ -179,24 +179,33 @@ export class SqliteConnection {
     return { id: String(row?.id), writes: Number(row?.writes) };
   }
 
-  /** Creates the tables unless the file has a mark, which is created with them. */
+  /** Adds what the file lacks. A complete file needs no lock for that. */
   #prepareWriting(layout: SqliteLayout, mark: FileMark | undefined): FileMark {
     const { database } = this;
     const { format, applicationId = 0, pragmas = '', schema, addedColumns = {} } = layout;
     useWriteAheadLog(database);
-    if (mark === undefined) {
+    if (mark === undefined || toColumnAdditions(database, addedColumns).length > 0) {
       database.exec(`PRAGMA synchronous = FULL; BEGIN IMMEDIATE; ${schema} ${MARK_TABLE}`);
-      for (const [table, columns] of Object.entries(addedColumns)) {
-        const existing = database.prepare('SELECT name FROM pragma_table_info(?)').all(table);
-        for (const column of columns.filter((each) => !existing.some(({ name }) => name === each)))
-          database.exec(`ALTER TABLE ${table} ADD COLUMN ${column} TEXT`);
-      }
+      for (const statement of toColumnAdditions(database, addedColumns)) database.exec(statement);
       database.exec(`PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${format}; COMMIT`);
-    }
+    } else database.exec(schema);
     // With NORMAL, SQLite syncs only around checkpoints. Syncing the log after a commit makes that equal to FULL.
     database.exec(`PRAGMA synchronous = NORMAL; ${pragmas}`);
     return this.#readMark();
   }
+}
+
+/** Returns a statement for each of these columns that is missing. */
+function toColumnAdditions(
+  database: DatabaseSync,
+  wanted: NonNullable<SqliteLayout['addedColumns']>,
+): string[] {
+  return Object.entries(wanted).flatMap(([table, columns]) => {
+    const existing = database.prepare('SELECT name FROM pragma_table_info(?)').all(table);
+    return columns
+      .filter((column) => !existing.some(({ name }) => name === column))
+      .map((column) => `ALTER TABLE ${table} ADD COLUMN ${column} TEXT`);
+  });
 }
 
 /** Only the owner may read the file, because it has user names. SQLite gives its other files the same mode. */

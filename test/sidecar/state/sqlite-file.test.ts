@@ -200,3 +200,22 @@ it('rejects a newer format, and does not offer to accept its loss', () => {
   edit(path, 'PRAGMA user_version = 2');
   expect(open(folder).read).toThrow(/newer flyball \(format 2, expected 1\); run that version$/);
 });
+
+it.each([
+  [
+    'table',
+    { schema: `${LAYOUT.schema} CREATE TABLE IF NOT EXISTS tag (name TEXT) STRICT;` },
+    'SELECT name FROM tag',
+    [],
+  ],
+  [
+    'column',
+    { addedColumns: { note: ['author'] } },
+    'SELECT text, author FROM note',
+    [{ text: 'a', author: null }],
+  ],
+])('a file gains the %s that a later version has added to its layout', (_, added, query, rows) => {
+  const file = new SqliteFile(folderWith('a').folder, { ...LAYOUT, ...added });
+  onTestFinished(() => file.close());
+  expect(file.run(query)).toEqual(rows);
+});
