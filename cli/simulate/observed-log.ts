@@ -19,6 +19,8 @@ export type ObservedLog = {
   readonly tenantsLeftOut: number;
   /** Allowed calls that are skipped, because they were logged far out of order. */
   readonly outOfOrder: number;
+  /** The time of the call after which the log first went back that far. */
+  readonly wentBackAtMs: number;
 };
 
 /**
@@ -40,7 +42,15 @@ export function hasTime({ ts }: LogLine): boolean {
 /** Reads the entire log in bounded memory. */
 export async function observeLog(batches: AsyncIterable<readonly LogLine[]>): Promise<ObservedLog> {
   const profiles = new Map<string, UsageProfile>();
-  const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0, outOfOrder: 0 };
+  const log = {
+    profiles,
+    firstMs: 0,
+    lastMs: 0,
+    denied: 0,
+    tenantsLeftOut: 0,
+    outOfOrder: 0,
+    wentBackAtMs: 0,
+  };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {
     const { tenant } = joined.call;
     const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UsageProfile() : undefined);
@@ -54,8 +64,8 @@ export async function observeLog(batches: AsyncIterable<readonly LogLine[]>): Pr
   let latestCallMs = 0;
   const start = (line: DecisionLine): void => {
     latestCallMs = Math.max(latestCallMs, line.ts);
-    if (line.ts < latestCallMs - MAX_LATE_MS) log.outOfOrder += 1;
-    else join.started(line.id, toCall(line));
+    if (line.ts >= latestCallMs - MAX_LATE_MS) join.started(line.id, toCall(line));
+    else if (log.outOfOrder++ === 0) log.wentBackAtMs = latestCallMs;
   };
   const read = (line: LogLine): void => {
     if (!hasTime(line)) return;

@@ -142,7 +142,7 @@ export async function suggestFrom(
   const log = await observeLog(mergeLogFiles(paths, () => void damaged++));
   if (log.outOfOrder > MAX_OUT_OF_ORDER * countCalls(log)) {
     terminal.err(
-      `${command}: ${log.outOfOrder} calls are not in chronological order; pass each log as a separate file\n`,
+      `${command}: ${log.outOfOrder} calls are not in chronological order; split the log after the call with "ts":${log.wentBackAtMs}, and pass the parts as separate files\n`,
     );
     return EXIT.problems;
   }

@@ -218,9 +218,20 @@ describe('the suggested policy', () => {
     async (_, parts) => {
       const { code, out, err } = await suggest(parts().join(''));
       expect([code, out]).toEqual([1, '']);
-      expect(err).toMatch(/\d+ calls are not in chronological order; pass each log as a separate file\n$/);
+      expect(err).toMatch(
+        /\d+ calls are not in chronological order; split the log after the call with "ts":\d{13}, /,
+      );
     },
   );
+
+  it('names the call of a wrong clock, after which the log can be split', async () => {
+    const traffic = createTraffic(1, 1);
+    const ahead = traffic.slice(10, 11).map((call) => ({ ...call, atMs: call.atMs + 86_400_000 }));
+    const [first, second] = [logOf([...traffic.slice(0, 10), ...ahead]), logOf(traffic.slice(11))];
+    expect((await suggest(first + second)).err).toContain(`after the call with "ts":${ahead[0]?.atMs},`);
+    folder.write('second.jsonl', second);
+    expect((await suggest(first, [folder.pathOf('second.jsonl')])).code).toBe(0);
+  });
 
   it('skips a few calls that are far out of order', async () => {
     const traffic = createTraffic(1, 1);
