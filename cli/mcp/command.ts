@@ -13,7 +13,7 @@ import { type Command, EXIT } from '../command/command.ts';
 import { findRunAddress } from '../machine/registry.ts';
 import { exitCodeOf, runChild } from '../run/child.ts';
 import { loopbackUrl } from '../run/join-url.ts';
-import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
+import { MCP_SETTINGS, type McpInvocation } from './settings.ts';
 
 /** Settings that apply only if the command starts its own sidecar. */
 const WITH_POLICIES = ['user', 'labels', 'namespace', 'state', 'confirmation'];
@@ -106,7 +106,10 @@ function flagsProblem({ words: [action], given }: McpInvocation): string | undef
     return "--join cannot be combined with --policies: the joined sidecar's policies apply";
   if (action !== undefined) {
     const unused = [...flags.values()].find((flag) => action === 'unwrap' || !WRAP_FLAGS.has(flag));
-    const hint = action === 'wrap' && unused === '--state' ? `: ${OWN_STATE}` : '';
+    const hint =
+      action === 'wrap' && unused === '--state'
+        ? ': add "--state", "DIR" before "--" in the args of each wrapped server'
+        : '';
     return unused && `${action} does not accept ${unused}${hint}`;
   }
   const unused = given.has('policies') ? undefined : WITH_POLICIES.find((name) => flags.has(name));

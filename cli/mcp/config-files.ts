@@ -12,7 +12,7 @@ import { EXIT } from '../command/command.ts';
 import { describeProblems } from '../policy/load-words.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
-import { type McpInvocation, OWN_STATE } from './settings.ts';
+import type { McpInvocation } from './settings.ts';
 
 /**
  * The absolute path of the `flyball` command, resolved relative to the bundle. The path must be absolute because
@@ -56,7 +56,7 @@ function describeSidecar({ policies, join }: McpInvocation['settings']): string 
     return `These servers start only while flyball serve at ${join.origin} is running.\n`;
   return policies === undefined
     ? 'Without --policies, these servers start only under flyball run or while flyball serve is running.\n'
-    : `Rate limits reset each time a server starts. To persist those that take over a minute to refill, ${OWN_STATE}.\n`;
+    : '';
 }
 
 function toWrapper({

@@ -39,8 +39,4 @@ export const MCP_SETTINGS = {
   accounts: ACCOUNTS,
 } as const;
 
-/** A hint that explains how to persist a wrapped server's rate limits across client restarts. */
-export const OWN_STATE =
-  'add "--state", "DIR" before "--" in the args of each wrapped server, with a separate folder for each; or wrap with --join URL';
-
 export type McpInvocation = Invocation<typeof MCP_SETTINGS>;

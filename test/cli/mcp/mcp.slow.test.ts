@@ -71,9 +71,7 @@ describe('flyball mcp wrap', () => {
       const file = folderOf({ 'a.json': CAT }).pathOf('a.json');
       const env = { FLYBALL_JOIN: 'http://127.0.0.1:2', FLYBALL_POLICIES: '.' };
       const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
-      expect(err).toMatch(
-        flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : 'Rate limits reset',
-      );
+      expect(err).toMatch(flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : /^$/);
       expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
     },
   );
