@@ -40,6 +40,7 @@ import { LIMITS, limitRows } from '../machine/top-page.ts';
 import { blockedLines } from '../terminal/blocked-lines.ts';
 import { toLocalEnd } from '../terminal/local-time.ts';
 import { planLines } from '../terminal/plan-table.ts';
+import { counted } from '../terminal/report.ts';
 import { tableLines } from '../terminal/table.ts';
 import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
 import { controlHistory, describeLeftOut, machineHistory } from './history-source.ts';
@@ -137,7 +138,8 @@ function readArguments(settings: Settings, folder: string): UsageRequest | undef
 
 async function showBudgets(machine: Machine, settings: Settings, terminal: Terminal): Promise<number> {
   const [{ folder = '' }, source, style] = [machine, machineHistory(machine), outStyle(terminal)];
-  if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal))) return EXIT.problems;
+  if (settings.reset !== undefined)
+    return (await reset(folder, settings.reset, terminal)) ? EXIT.ok : EXIT.problems;
   const folders = foldersOf(machine);
   const live = await fetchViews(machine);
   const state = await new MachineState(terminal.env).read(machine, live, source);
@@ -155,7 +157,6 @@ async function showBudgets(machine: Machine, settings: Settings, terminal: Termi
   const late =
     describeCorrections(listCorrections(folder)) + describeOpenJobs(await source.openJobs(), style);
   if (late !== '') terminal.out(late);
-  if (settings.reset !== undefined) return EXIT.ok;
   const plans = planLines((await source.plans?.()) ?? [], style);
   if (plans.length > 0) terminal.out(`${plans.join('\n')}\n`);
   await describeRecentSpending(source, readNow(), style, saved.find(isDailyTotal)?.used).then(
@@ -242,7 +243,9 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
   const records = await actOnFolder(folder, actions, terminal);
   for (const { act: action, result } of records)
     if (!isDone(result)) terminal.err(`flyball usage: ${describeFailure(action, result.outcome)}\n`);
-  return records.every(({ result }) => isDone(result));
+  const done = records.filter(({ result }) => isDone(result)).length;
+  if (done > 0) terminal.out(`Reset the usage of ${counted(done, 'key')}.\n`);
+  return done === records.length;
 }
 
 /** Renders the budget table. Top-ups have their own column, so that the real usage stays visible. The policy files are shown if they tell budgets apart. */

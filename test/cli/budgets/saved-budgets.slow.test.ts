@@ -119,7 +119,7 @@ describe('a budget of flyball run', () => {
     const seen = await flyball(['usage'], { env });
     expect(seen.out).toMatch(/^test\/day +coder +20 +20 +Requests +forever$/m);
     const reset = await flyball(['usage', '--reset', 'default/test/day'], { env });
-    expect([reset.code, reset.out]).toEqual([0, expect.stringContaining('No saved budget usage found')]);
+    expect([reset.code, reset.out]).toEqual([0, 'Reset the usage of 1 key.\n']);
     first.process.kill('SIGUSR2');
     expect((await first.finished).out).toContain(`again ${LIMIT}`);
   });
