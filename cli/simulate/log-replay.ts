@@ -7,15 +7,16 @@ import { hashString } from '../../core/common/hash-string.ts';
 import type { LimitScope } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { ApprovalCounts } from '../../core/simulate/approval-counts.ts';
-import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts';
+import { type Arrival, ArrivalOrder, MAX_HELD_MS } from '../../core/simulate/arrival-order.ts';
 import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
 import type { SimulatedUsage } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
 import { mergeLogFiles } from '../../sidecar/observe/records/log-merge.ts';
+import { hasTime } from '../../sidecar/observe/records/log-order.ts';
 import type { Prices } from '../../sidecar/protocol/meter/prices.ts';
 import { createClientHolds, toRepeatable } from './client-holds.ts';
-import { hasTime, MAX_LATE_MS } from './observed-log.ts';
+import { MAX_LATE_MS } from './observed-log.ts';
 import { SimulatedSidecar } from './simulated-sidecar.ts';
 
 export type ReplayOptions = {
@@ -62,7 +63,7 @@ const NO_USAGE: SimulatedUsage = { usage: undefined, costMicros: 0, durationMs: 
 /**
  * Replays the logs, or returns undefined if they contain no allowed calls.
  *
- * @throws Problem (NOT_FOUND) for a file that cannot be read.
+ * @throws Problem for a file that cannot be read, or is out of order.
  */
 export async function replayLogs(
   paths: readonly string[],
@@ -96,7 +97,8 @@ export async function replayLogs(
     else if (line.outcome === 'deny' || line.outcome === 'aborted') counts.neverSent += 1;
     else order.allowed(line.id, toCall(line), atMs, toAmount(line.heldMs + line.askedMs, 0));
   };
-  for await (const lines of mergeLogFiles(paths, broken)) lines.forEach(read);
+  // `order` sorts the calls that are late by no more than a hold.
+  for await (const lines of mergeLogFiles(paths, MAX_HELD_MS + MAX_LATE_MS, broken)) lines.forEach(read);
   order.finish();
   return player?.finish();
 }

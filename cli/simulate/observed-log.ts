@@ -6,6 +6,7 @@ import { CallJoin } from '../../core/suggest/call-join.ts';
 import type { ObservedCall, ObservedUsage } from '../../core/suggest/observed-call.ts';
 import { UsageProfile } from '../../core/suggest/usage-profile.ts';
 import type { DecisionLine, LogLine, SettleLine } from '../../sidecar/observe/records/log-line.ts';
+import { hasTime } from '../../sidecar/observe/records/log-order.ts';
 
 /** The result of reading an entire log. */
 export type ObservedLog = {
@@ -17,10 +18,6 @@ export type ObservedLog = {
   readonly denied: number;
   /** Calls of tenants beyond MAX_TENANTS. */
   readonly tenantsLeftOut: number;
-  /** Allowed calls that are skipped, because they were logged far out of order. */
-  readonly outOfOrder: number;
-  /** The time of the call after which the log first went back that far. */
-  readonly wentBackAtMs: number;
 };
 
 /**
@@ -34,23 +31,10 @@ const MAX_TENANTS = 16;
 /** A call that is logged more than this much later than its time is skipped. */
 export const MAX_LATE_MS = 60_000;
 
-/** Whether the line's timestamp is in the valid range. A corrupt line may have an out-of-range timestamp. */
-export function hasTime({ ts }: LogLine): boolean {
-  return ts >= 0 && ts < Date.UTC(9000, 0);
-}
-
 /** Reads the entire log in bounded memory. */
 export async function observeLog(batches: AsyncIterable<readonly LogLine[]>): Promise<ObservedLog> {
   const profiles = new Map<string, UsageProfile>();
-  const log = {
-    profiles,
-    firstMs: 0,
-    lastMs: 0,
-    denied: 0,
-    tenantsLeftOut: 0,
-    outOfOrder: 0,
-    wentBackAtMs: 0,
-  };
+  const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0 };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {
     const { tenant } = joined.call;
     const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UsageProfile() : undefined);
@@ -61,11 +45,9 @@ export async function observeLog(batches: AsyncIterable<readonly LogLine[]>): Pr
     profiles.set(tenant, profile);
     profile.add(joined);
   });
-  let latestCallMs = 0;
   const start = (line: DecisionLine): void => {
-    latestCallMs = Math.max(latestCallMs, line.ts);
-    if (line.ts >= latestCallMs - MAX_LATE_MS) join.started(line.id, toCall(line));
-    else if (log.outOfOrder++ === 0) log.wentBackAtMs = latestCallMs;
+    // A late call would count in the current window, and look like part of a burst. The prediction reports it.
+    if (line.ts >= log.lastMs - MAX_LATE_MS) join.started(line.id, toCall(line));
   };
   const read = (line: LogLine): void => {
     if (!hasTime(line)) return;

@@ -22,7 +22,7 @@ import { outStyle, PLAIN } from '../command/output-style.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { SDK_TIMEOUT_MS } from '../simulate/client-holds.ts';
 import { replayLogs } from '../simulate/log-replay.ts';
-import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
+import { MAX_LATE_MS, type ObservedLog, observeLog } from '../simulate/observed-log.ts';
 import { toReplayJson, toReplayReport } from '../simulate/replay-report.ts';
 import { readSimulationPrices } from '../simulate/simulation-prices.ts';
 import { toJsonText } from '../terminal/json.ts';
@@ -72,7 +72,7 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = reportingProblems({
   name: 'suggest',
   summary: 'suggest initial limits from a decision log',
   group: 'policies',
-  exitCodes: { 1: 'the logs contain no allowed calls, or a file is not in chronological order' },
+  exitCodes: { 1: 'the logs contain no allowed calls' },
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]'],
   description:
     'Reads decision logs (--decision-log of run and serve; rotated files or several logs, in any order) and prints a\n' +
@@ -107,9 +107,6 @@ type SuggestionSource = {
   readonly empty: string;
 };
 
-/** The fraction of calls that may be skipped as out of order. Skipping more would distort the 99th percentile. */
-const MAX_OUT_OF_ORDER = 0.01;
-
 /** Keeps the YAML and the report below GitHub's limit of 65,536 characters for a comment. */
 const MAX_YAML = 30_000;
 
@@ -139,13 +136,7 @@ export async function suggestFrom(
     return EXIT.usage;
   }
   let damaged = 0;
-  const log = await observeLog(mergeLogFiles(paths, () => void damaged++));
-  if (log.outOfOrder > MAX_OUT_OF_ORDER * countCalls(log)) {
-    terminal.err(
-      `${command}: ${log.outOfOrder} calls are not in chronological order; split the log after the call with "ts":${log.wentBackAtMs}, and pass the parts as separate files\n`,
-    );
-    return EXIT.problems;
-  }
+  const log = await observeLog(mergeLogFiles(paths, MAX_LATE_MS, () => void damaged++));
   const options = { ...settings, spanMs: log.lastMs - log.firstMs };
   const documents = new Map<string, string>();
   const observed: object[] = [];
@@ -252,14 +243,10 @@ function damageWarnings(lines: number): string[] {
     : [`skipped ${lines} lines that are truncated, or have a missing field or a field of the wrong type`];
 }
 
-function countCalls({ profiles }: ObservedLog): number {
-  return [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
-}
-
 /** Warnings about the log as a whole. */
-function logWarnings(log: ObservedLog): string[] {
-  const { denied, tenantsLeftOut } = log;
-  const share = Math.ceil((100 * denied) / (denied + countCalls(log)));
+function logWarnings({ denied, profiles, tenantsLeftOut }: ObservedLog): string[] {
+  const calls = [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
+  const share = Math.ceil((100 * denied) / (denied + calls));
   return [
     ...(denied === 0
       ? []

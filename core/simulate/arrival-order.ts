@@ -16,7 +16,7 @@ export type Arrival = {
 };
 
 /** The longest time that a call can wait for its decision. This is the maximum wait for an approval. */
-const MAX_HELD_MS = 10 * 60_000;
+export const MAX_HELD_MS = 10 * 60_000;
 
 /** Maximum call duration. A later end time indicates a corrupt log line. */
 const MAX_CALL_MS = 24 * 60 * 60_000;

@@ -3,6 +3,7 @@
 
 import { readLogLines } from './log-file.ts';
 import type { LogLine } from './log-line.ts';
+import { checkOrder } from './log-order.ts';
 
 /** An open log file, its current batch, and its next unmerged line, which is at `at` in the batch. */
 type Head = {
@@ -13,19 +14,20 @@ type Head = {
 };
 
 /**
- * Yields the lines of all files in time order, in batches; each file must itself be in order. A line that appears in
- * several files, as in overlapping copies, is yielded once. For `broken`, see `readLogLines`.
- * @throws Problem from `readLogLines` if a file cannot be read or decompressed.
+ * Yields the lines of all files in time order, in batches. A line that appears in several files, as in overlapping copies,
+ * is yielded once. For `maxLateMs`, see `checkOrder`, and for `broken`, see `readLogLines`.
+ * @throws Problem if a file cannot be read or decompressed, or is not in order itself.
  */
 export async function* mergeLogFiles(
   paths: readonly string[],
+  maxLateMs: number,
   broken?: () => void,
 ): AsyncGenerator<readonly LogLine[]> {
   const heads: Head[] = [];
   const isCopy = createCopyCheck(heads);
   try {
     for (const path of new Set(paths)) {
-      const batches = readLogLines(path, broken);
+      const batches = checkOrder(path, readLogLines(path, broken), maxLateMs);
       const start = await readBatch(batches);
       if (start !== undefined) heads.push({ batches, ...start });
     }

@@ -207,34 +207,31 @@ describe('the suggested policy', () => {
     expect([merged.code, merged.out.replace(damaged, ''), merged.err]).toEqual([0, whole.out, whole.err]);
   });
 
+  const traffic = createTraffic(1, 1);
+  const ahead = traffic.slice(10, 11).map((call) => ({ ...call, atMs: call.atMs + 86_400_000 }));
   it.each([
-    ['two sidecars', () => [createTraffic(1, 1), createTraffic(2, 1)].map((calls) => logOf(calls))],
+    ['has the lines of two sidecars in turn', logOf(traffic) + logOf(createTraffic(2, 1))],
+    ['has its rotated parts in the wrong order', logOf(traffic.slice(200)) + logOf(traffic.slice(0, 200))],
+    ['has a call from a clock that was ahead', logOf(ahead) + logOf(traffic.slice(11))],
     [
-      'rotated files, newest first',
-      () => [createTraffic(1, 1).slice(200), createTraffic(1, 1).slice(0, 200)].map((calls) => logOf(calls)),
+      'is short, and has its newest line first',
+      logOf(traffic.slice(0, 3)).split('\n').toReversed().join('\n'),
     ],
-  ])(
-    'is refused for the concatenated logs of %s, whose late calls would look like one burst',
-    async (_, parts) => {
-      const { code, out, err } = await suggest(parts().join(''));
-      expect([code, out]).toEqual([1, '']);
-      expect(err).toMatch(
-        /\d+ calls are not in chronological order; split the log after the call with "ts":\d{13}, /,
-      );
-    },
-  );
-
-  it('names the call of a wrong clock, after which the log can be split', async () => {
-    const traffic = createTraffic(1, 1);
-    const ahead = traffic.slice(10, 11).map((call) => ({ ...call, atMs: call.atMs + 86_400_000 }));
-    const [first, second] = [logOf([...traffic.slice(0, 10), ...ahead]), logOf(traffic.slice(11))];
-    expect((await suggest(first + second)).err).toContain(`after the call with "ts":${ahead[0]?.atMs},`);
-    folder.write('second.jsonl', second);
-    expect((await suggest(first, [folder.pathOf('second.jsonl')])).code).toBe(0);
+  ])('is refused, as is a simulation, if the log %s', async (_, log) => {
+    const [policy, path] = [folder.pathOf('any.yaml'), folder.pathOf('unordered.jsonl')];
+    folder.write('any.yaml', policyOf(['{name: slots, unit: Concurrency, max: 9}']));
+    folder.write('unordered.jsonl', log);
+    for (const words of [
+      ['suggest', path],
+      ['simulate', policy, '--from', path],
+    ]) {
+      const { code, out, err } = await flyball(words);
+      expect([code, out]).toEqual([125, '']);
+      expect(err).toContain(`${path} is not in chronological order; pass each log as a separate file`);
+    }
   });
 
   it('skips a few calls that are far out of order', async () => {
-    const traffic = createTraffic(1, 1);
     const [early, rest] = [traffic.slice(0, 3), traffic.slice(3)];
     const [skipping, without] = [await suggest(logOf(rest) + logOf(early)), await suggest(logOf(rest))];
     const limitsOf = (yaml: string) => yaml.slice(0, yaml.indexOf('\n\n'));

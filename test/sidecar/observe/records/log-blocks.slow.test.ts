@@ -32,7 +32,7 @@ function fileOf(content: string | Buffer): string {
 }
 
 async function read(...contents: readonly (string | Buffer)[]): Promise<string[]> {
-  const batches = await Array.fromAsync(mergeLogFiles(contents.map(fileOf)));
+  const batches = await Array.fromAsync(mergeLogFiles(contents.map(fileOf), 0));
   return batches.flat().map((line) => JSON.stringify(line));
 }
 

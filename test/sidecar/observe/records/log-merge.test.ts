@@ -13,7 +13,7 @@ beforeAll(() => {
 afterAll(() => folder.remove());
 
 async function merged(paths: readonly string[]): Promise<string[]> {
-  return (await Array.fromAsync(mergeLogFiles(paths))).flat().map(({ id, ts }) => `${ts} ${id}`);
+  return (await Array.fromAsync(mergeLogFiles(paths, 0))).flat().map(({ id, ts }) => `${ts} ${id}`);
 }
 
 describe('several decision log files', () => {
