@@ -30,9 +30,9 @@ export function toEnvelope(line: Buffer): Buffer {
 }
 
 /**
- * Like `toEnvelope`, but reads only the ends of a message. Everything from the first to the last of those containers
- * becomes one empty array, so the fields between them are missing. Returns undefined for a batch, or unless the first
- * piece and the tail each reach such a container.
+ * Like `toEnvelope`, but reads only the ends of a message. Everything from the first of those containers to the first
+ * that ends in the tail becomes one empty array, so the fields between them are missing. Returns undefined for a batch,
+ * or unless the first piece and the tail each reach such a container.
  */
 export function joinEnds(pieces: readonly Buffer[]): Buffer | undefined {
   const [head] = pieces;
@@ -40,7 +40,7 @@ export function joinEnds(pieces: readonly Buffer[]): Buffer | undefined {
   const tail = Buffer.concat(pieces.slice(-2).map((piece) => piece.subarray(-TAIL_BYTES))).subarray(
     -TAIL_BYTES,
   );
-  const [opening, closing] = [findDepth(head, 0, 3), findLastDepth(tail, 3)];
+  const [opening, closing] = [findDepth(head, 0, 3), findFirstClosing(tail, 3)];
   if (opening === head.length || closing < 0) return undefined;
   return Buffer.concat([head.subarray(0, opening), EMPTY_ARRAY, tail.subarray(closing + 1)]);
 }
@@ -49,14 +49,19 @@ function isBatch(line: Buffer): boolean {
   return line.find((byte) => DEPTH_CHANGES[byte] === 1) === OPEN_ARRAY;
 }
 
-/** The offset of the last bracket that closes a container at this depth, or -1. `tail` must end outside all containers. */
-function findLastDepth(tail: Buffer, wanted: number): number {
-  let [depth, isInString] = [0, false];
-  return tail.findLastIndex((byte, pos) => {
+/** The offset of the first bracket that closes a container at this depth, or -1. `tail` must end outside all containers. */
+function findFirstClosing(tail: Buffer, wanted: number): number {
+  let [found, depth, isInString] = [-1, 0, false];
+  // Only the end of a tail is known to be outside a string.
+  for (let pos = tail.length - 1; pos >= 0; pos--) {
+    const byte = tail[pos] ?? 0;
     if (byte === QUOTE && !isEscaped(tail, 0, pos)) isInString = !isInString;
-    else if (!isInString) depth -= DEPTH_CHANGES[byte] ?? 0;
-    return depth === wanted;
-  });
+    if (isInString) continue;
+    const change = DEPTH_CHANGES[byte] ?? 0;
+    depth -= change;
+    if (change < 0 && depth === wanted) found = pos;
+  }
+  return found;
 }
 
 /** The offset of the first bracket after which the depth differs by `change` from that at `start`, or the line's length. */

@@ -42,7 +42,7 @@ it('joins the ends of a message around its containers, wherever it is cut', asyn
     fc.property(jsonText(), fc.string(), fc.nat(), fc.nat(), (content, text, first, second) => {
       const string = JSON.stringify(text);
       const [start, end] = [`{"x":${string},"result":{"a":[`, `],"c":${string}},"id":${string}}\n`];
-      const middle = Buffer.from(`${content}],"isError":true,"b":[${content}`);
+      const middle = Buffer.from(`${content}],"isError":true,"b":["${'x'.repeat(4_096)}",${content}`);
       const [from, to] = [first, second].map((at) => at % (middle.length + 1)).toSorted((a, b) => a - b);
       const joined = joinEnds([
         Buffer.concat([Buffer.from(start), middle.subarray(0, from)]),
@@ -52,6 +52,12 @@ it('joins the ends of a message around its containers, wherever it is cut', asyn
       expect(JSON.parse(String(joined))).toEqual({ x: text, result: { a: [], c: text }, id: text });
     }),
   );
+});
+
+it('keeps the fields between long content and the short containers that follow it', () => {
+  const rest = '"isError":true,"structuredContent":{"a":["]"]},"_meta":{}},"id":1}\n';
+  const pieces = ['{"result":{"content":[{"text":"', 'x'.repeat(5_000), `"}],${rest}`];
+  expect(String(joinEnds(pieces.map((piece) => Buffer.from(piece))))).toBe(`{"result":{"content":[],${rest}`);
 });
 
 it.each([
