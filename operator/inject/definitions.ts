@@ -72,6 +72,19 @@ export function copyVariable(container: Container, variable: string): CopiedVari
   return { definitions, referenced, problem };
 }
 
+/** Whether a variable's literal value has one of these beginnings, also through a reference at its start. */
+export function beginsWith(container: Container, name: string, starts: readonly string[]): boolean {
+  let [scope, variable] = [container, name];
+  for (let references = 0; references <= MAX_REFERENCES; references++) {
+    const value = definitionsOf(scope, variable)[0]?.value ?? '';
+    if (starts.some((start) => value.startsWith(start))) return true;
+    const referenced = /^\$\(([^)]+)\)/.exec(value)?.[1];
+    if (referenced === undefined) break;
+    [scope, variable] = [scopeBefore(scope, variable), referenced];
+  }
+  return false;
+}
+
 /** The kubelet expands a value with `envFrom` and the entries of `env` that precede it. */
 function scopeBefore(container: Container, name: string): Container {
   const env = container.env ?? [];

@@ -10,7 +10,7 @@ import {
 } from '../../lib/agent-env/base-urls.ts';
 import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../lib/agent-env/container-variables.ts';
 import { parseUpstreamUrl } from '../../lib/runtime/name-parsers.ts';
-import { type CopiedVariable, copyVariable } from './definitions.ts';
+import { beginsWith, type CopiedVariable, copyVariable } from './definitions.ts';
 import type { Container } from './pod.ts';
 
 /** One of a container's variables, as the sidecar gets it. */
@@ -31,6 +31,8 @@ export type ProviderEndpoint =
 
 /** Placeholder for a value that is only resolved at runtime. */
 const REFERENCE = '?';
+
+const SIDECAR_REFERENCE = '$(FLYBALL_URL)';
 
 /** Returns the variables listed in the container's `env`. The contents of `envFrom` are unknown at injection time. */
 export function namedVariables({ env }: Container): Variables {
@@ -87,8 +89,8 @@ function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: s
     ? baseUrlVariables.filter((name) => isSet(container.env, name))
     : [];
   const variables = variablesOf(container, named.length > 0 ? named : baseUrlVariables);
-  const isRouted = ({ definitions: [first] }: OwnVariable): boolean =>
-    [`${sidecar}/`, '$(FLYBALL_URL)'].some((start) => first?.value?.startsWith(start));
+  const starts = [`${sidecar}/`, `${sidecar.replace('127.0.0.1', 'localhost')}/`, SIDECAR_REFERENCE];
+  const isRouted = ({ name }: OwnVariable): boolean => beginsWith(container, name, starts);
   const literals = variables.flatMap((each) => (isRouted(each) ? [] : (literalOf(each) ?? [])));
   const names = variables.map(({ name }) => name).join(' and ');
   const different = { kind: 'unusable', problem: `${names} name different addresses` } as const;
@@ -111,9 +113,10 @@ export function inheritedBaseUrls(
   );
 }
 
-/** Returns the container's proxy variables, which apply to all providers. */
+/** Returns the container's proxy variables, which apply to all providers. Omits those that name the sidecar itself. */
 export function ownProxy(container: Container): OwnVariables {
-  const variables = variablesOf(container, PROXY_VARIABLES);
+  const names = PROXY_VARIABLES.filter((name) => !beginsWith(container, name, [SIDECAR_REFERENCE]));
+  const variables = variablesOf(container, names);
   const problem = firstProblem(variables.filter(({ name }) => name.toUpperCase() !== 'NO_PROXY'));
   return problem === undefined ? { kind: 'known', variables } : { kind: 'unusable', problem };
 }

@@ -71,6 +71,32 @@ it('an init container, or a container that another webhook adds, is checked too'
     expect(decide(pod)).toHaveProperty('problem', expect.stringContaining('the container other'));
 });
 
+it('a base URL that leads to the sidecar through another variable is kept', () => {
+  const { env } = inject(podOf({ MODELS: '$(FLYBALL_URL)/upstream/a', OPENAI_BASE_URL: '$(MODELS)/v1' }));
+  expect(env.OPENAI_BASE_URL).toBe(`${env.FLYBALL_URL}/upstream/a/v1`);
+});
+
+it('a base URL that names the sidecar as localhost is kept', () => {
+  const OPENAI_BASE_URL = 'http://localhost:15580/upstream/a';
+  const { env } = inject(podOf({ OPENAI_BASE_URL, OPENAI_API_BASE: '$(FLYBALL_URL)/upstream/a' }));
+  expect(env).toMatchObject({ OPENAI_BASE_URL });
+});
+
+it('a reference to a variable that leads to the sidecar only later does not count', () => {
+  const pod = podOf({ OPENAI_BASE_URL: '$(MODELS)/v1', MODELS: '$(FLYBALL_URL)/upstream/a' });
+  expect(decide(pod)).toHaveProperty('problem', expect.stringContaining('not defined before it'));
+});
+
+it('a proxy that is the sidecar itself is accepted, and the sidecar does not use it', () => {
+  const pod = podOf({ HTTPS_PROXY: '$(FLYBALL_URL)' }, { 'flyball.dev/forward-proxy': 'true' });
+  const { after, env } = inject(pod);
+  expect([env.HTTPS_PROXY, env.OPENAI_BASE_URL]).toEqual([
+    'http://127.0.0.1:15580',
+    `${env.FLYBALL_URL}/openai/v1`,
+  ]);
+  expect(JSON.stringify(after.spec.initContainers)).not.toContain('HTTPS_PROXY');
+});
+
 it('a base URL that already leads to the sidecar is kept, without a warning', () => {
   const { env, warnings } = inject(podOf({ OPENAI_BASE_URL: '$(FLYBALL_URL)/upstream/models' }));
   expect([env.OPENAI_BASE_URL, warnings]).toEqual([`${env.FLYBALL_URL}/upstream/models`, []]);
