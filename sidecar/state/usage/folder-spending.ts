@@ -1,8 +1,10 @@
 // Reads what the budgets in a state folder have spent, for a gateway that has moved to a control plane.
 
+import { largestExtras, sumUsed } from '../../../core/bucket/skipped-usage.ts';
 import { partsOfRule } from '../../../core/budgets/budget-name.ts';
 import type { KeyPart } from '../../../core/call/call.ts';
 import type { KeySpending } from '../../../core/gateway/moved-usage.ts';
+import type { UsageRecord } from '../../../core/key/durable-usage.ts';
 import { mayBeClientSupplied } from '../../../core/key/key.ts';
 import { digestOf } from '../../../lib/wire/digest.ts';
 import type { SqliteFile } from '../sqlite-file.ts';
@@ -21,7 +23,9 @@ export function readFolderSpending(folder: string, wallMs: number): FolderSpendi
   if (records.length === 0 && !withUsageFile(folder, 'read', (file) => hasTable(file, 'past_use')))
     return { source: '', keys: [] };
   const source = readSource(folder, () => digestOf(records.map((each) => JSON.stringify(each))));
-  const own = records.filter((each) => each.kind === 'key' && isRunning(each, wallMs));
+  const own = records
+    .filter((each) => each.kind === 'key' && isRunning(each, wallMs))
+    .map((each) => withSkipped(each, wallMs));
   const toppedUp = new Map(own.map((each) => [nameOf(each), each.extras?.units ?? 0]));
   const past = withUsageFile(folder, 'read', listPast).filter(({ periodEndMs }) => periodEndMs > wallMs);
   const keys = [...own, ...past.flatMap(withTrust)].map(({ ruleId, kind, key, payer, used, periodEndMs }) => {
@@ -29,6 +33,17 @@ export function readFolderSpending(folder: string, wallMs: number): FolderSpendi
     return { ...spending, used: used - (toppedUp.get(nameOf(spending)) ?? 0) };
   });
   return { source, keys };
+}
+
+/** A record that was saved while the clock was ahead also has the usage of the periods that have not really ended. */
+function withSkipped(record: UsageRecord, wallMs: number): UsageRecord {
+  const returning = record.skipped?.filter(({ endMs }) => endMs > wallMs && endMs < record.periodEndMs) ?? [];
+  return {
+    ...record,
+    used: record.used + sumUsed(returning),
+    extras: largestExtras(record.extras, returning),
+    periodEndMs: Math.min(record.periodEndMs, ...returning.map(({ endMs }) => endMs)),
+  };
 }
 
 /** Version 0.7 gave the file no id. It gets one from its content, so that its copies still agree. */

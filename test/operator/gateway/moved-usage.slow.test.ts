@@ -197,6 +197,14 @@ it('spending above a lower limit at the control plane leaves no debt, and ends w
   expect(await (await startGateway(replica, folder)).spend(3)).toBe(2);
 });
 
+it('the spending from before a clock jump counts if the clock is corrected before the move', async () => {
+  const folder = await spendAlone(6);
+  clock.setWall(clock.wallMs() + 365 * DAY_MS);
+  await spendAlone(1, DAILY, folder);
+  clock.setWall(clock.wallMs() - 365 * DAY_MS);
+  expect(await (await startGateway(await world.start(DAILY), folder)).spend(10)).toBe(3);
+});
+
 it('a gateway whose saved usage is lost does not start, and says how to continue', async () => {
   const folder = await spendAlone(3);
   writeFileSync(join(folder, 'use.db'), '');
