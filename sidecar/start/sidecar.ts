@@ -57,7 +57,7 @@ import { openUpstreams, toEgress, type UpstreamTable, withStoredKeys } from '../
 import { toPortAccess } from './allowed-accounts.ts';
 import { createGate } from './create-gate.ts';
 import { followLocalRestrictions, openGatewayStores } from './gateway-stores.ts';
-import { moveUsage } from './move-usage.ts';
+import { moveUsage, prepareMove } from './move-usage.ts';
 import { openGovernor, watchPolicies } from './open-governor.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { toAdminRoutes } from './sidecar-admin.ts';
@@ -168,6 +168,7 @@ async function start(
     followLocalRestrictions(parts, context);
     await moveUsage(settings, parts, { control, governor }, context);
   }
+  prepareMove(parts, governor, context);
   if (state.kind === 'unusable')
     parts.onEvent({
       kind: 'saving-changed',

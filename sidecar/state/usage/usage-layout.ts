@@ -46,6 +46,11 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS past_use (
     ${BUCKET}, used INTEGER NOT NULL, period_end_ms REAL NOT NULL, PRIMARY KEY (rule_id, kind, key)
   ) STRICT, WITHOUT ROWID;
+  -- See gateway-budgets.ts.
+  CREATE TABLE IF NOT EXISTS gateway_budget (rule_id TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS moved_use (
+    rule_id TEXT NOT NULL, key TEXT NOT NULL, payer TEXT NOT NULL, used INTEGER NOT NULL, period_end_ms REAL NOT NULL
+  ) STRICT;
   -- See usage-pruning.ts.
   CREATE TABLE IF NOT EXISTS prune_cursor (name TEXT PRIMARY KEY, ${BUCKET}) STRICT, WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS prune_clock (id INTEGER PRIMARY KEY, seen_ms REAL NOT NULL, trusted_ms REAL NOT NULL) STRICT;

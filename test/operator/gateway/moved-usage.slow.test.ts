@@ -3,7 +3,7 @@
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { DAY_MS } from '../../../core/common/time-units.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { CORRECTIONS_PREFIX } from '../../../operator/shards/correction-queue.ts';
@@ -203,6 +203,46 @@ it('the spending from before a clock jump counts if the clock is corrected befor
   await spendAlone(1, DAILY, folder);
   clock.setWall(clock.wallMs() - 365 * DAY_MS);
   expect(await (await startGateway(await world.start(DAILY), folder)).spend(10)).toBe(3);
+});
+
+describe("in the default state folder, which the user's runs also use", () => {
+  const TOTAL = policyOf(['{name: daily, unit: Requests, budget: {limit: 10, period: Day}}']);
+
+  async function run(calls: number, policies: string, userFolder: string): Promise<void> {
+    const governed = await startGoverned({ policies, parts: { userFolder } });
+    for (let sent = 0; sent < calls; sent++) expect((await call(governed)).status).toBe(200);
+    await governed.close();
+  }
+
+  async function serve(calls: number, from: string | WorldReplica, folder: string): Promise<number> {
+    const { spend, close } = await startGateway(from, folder, true);
+    return spend(calls).finally(close);
+  }
+
+  it('a budget that the gateway never had is not charged, although it has the same name', async () => {
+    const folder = newFolder();
+    await serve(2, TOTAL.replace('{name: test}', '{name: test, namespace: team}'), folder);
+    await run(7, TOTAL, folder);
+    expect(await serve(10, await world.start(TOTAL), folder)).toBe(8);
+  });
+
+  it('a restart does not charge what runs have spent since the move', async () => {
+    const [folder, replica] = [newFolder(), await world.start(TOTAL)];
+    await serve(2, TOTAL, folder);
+    await serve(0, replica, folder);
+    await run(7, TOTAL, folder);
+    expect(await serve(10, replica, folder)).toBe(8);
+  });
+
+  it('a gateway that still runs there during the move brings its later spending', async () => {
+    const [folder, replica] = [newFolder(), await world.start(TOTAL)];
+    const alone = await startGateway(TOTAL, folder, true);
+    await alone.spend(2);
+    await serve(0, replica, folder);
+    await alone.spend(3);
+    await alone.close();
+    expect(await serve(10, replica, folder)).toBe(5);
+  });
 });
 
 it('a gateway whose saved usage is lost does not start, and says how to continue', async () => {
