@@ -41,7 +41,9 @@ export function copyVariable(container: Container, variable: string): CopiedVari
   const copy = (scope: Container, name: string): Definition[] =>
     definitionsOf(scope, name).map(({ value, valueFrom }) => {
       if (value !== undefined) return { value: renameIn(value, scopeBefore(scope, name)) };
-      if (!COPIED.some((kind) => Object.hasOwn(valueFrom ?? {}, kind))) problem ??= 'comes from a file';
+      const [source = 'valueFrom'] = Object.keys(valueFrom ?? {});
+      if (!COPIED.includes(source))
+        problem ??= `depends on the ${source} of ${name}, which the sidecar cannot read`;
       return { ...(valueFrom && { valueFrom }) };
     });
 

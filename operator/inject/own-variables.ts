@@ -91,12 +91,13 @@ function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: s
   const variables = variablesOf(container, named.length > 0 ? named : baseUrlVariables);
   const starts = [`${sidecar}/`, `${sidecar.replace('127.0.0.1', 'localhost')}/`, SIDECAR_REFERENCE];
   const isRouted = ({ name }: OwnVariable): boolean => beginsWith(container, name, starts);
-  const literals = variables.flatMap((each) => (isRouted(each) ? [] : (literalOf(each) ?? [])));
   const names = variables.map(({ name }) => name).join(' and ');
   const different = { kind: 'unusable', problem: `${names} name different addresses` } as const;
-  if (variables.some(isRouted)) return literals.length === 0 ? { kind: 'sidecar' } : different;
+  const leadsElsewhere = (each: OwnVariable): boolean => !isRouted(each) && isSet(container.env, each.name);
+  if (variables.some(isRouted)) return variables.some(leadsElsewhere) ? different : { kind: 'sidecar' };
   const problem = firstProblem(variables, (value) => baseUrlProblem(value, provider));
   if (problem !== undefined) return { kind: 'unusable', problem };
+  const literals = variables.flatMap((each) => literalOf(each) ?? []);
   const roots = new Set(literals.map((value) => rootOf(provider, value)));
   return roots.size <= 1 ? { kind: 'known', variables } : different;
 }

@@ -43,11 +43,39 @@ it.each<[Record<string, string>, string]>([
     { OPENAI_BASE_URL: '$(FLYBALL_URL)/openai/v1', OPENAI_API_BASE: 'http://b/v1' },
     'name different addresses',
   ],
+  [
+    { HOST: 'b', OPENAI_BASE_URL: '$(FLYBALL_URL)/openai/v1', OPENAI_API_BASE: 'https://$(HOST)/v1' },
+    'name different addresses',
+  ],
   [{ HTTPS_PROXY: 'http://$(USER):SECRET@proxy' }, 'HTTPS_PROXY refers to USER'],
 ])('a pod with %j is rejected, and the error omits the value', (values, problem) => {
   const injection = decide(podOf(values));
   expect(injection).toEqual({ kind: 'refused', problem: expect.stringContaining(problem) });
   expect(JSON.stringify(injection)).not.toContain('SECRET');
+});
+
+it.each([
+  [
+    'OPENAI_API_BASE',
+    { secretKeyRef: { name: 'a', key: 'b' } },
+    '$(FLYBALL_URL)/openai/v1',
+    'name different addresses',
+  ],
+  [
+    'CPU',
+    { resourceFieldRef: { resource: 'limits.cpu' } },
+    'http://a/$(CPU)',
+    'OPENAI_BASE_URL depends on the resourceFieldRef of CPU',
+  ],
+])('a pod whose %s has the source %j is rejected', (name, valueFrom, value, problem) => {
+  const env = [
+    { name, valueFrom },
+    { name: 'OPENAI_BASE_URL', value },
+  ];
+  expect(decide({ spec: { containers: [{ name: 'agent', env }] } })).toEqual({
+    kind: 'refused',
+    problem: expect.stringContaining(problem),
+  });
 });
 
 it('the error says how to fix the pod, and that fix governs its calls', () => {
