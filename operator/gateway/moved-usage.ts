@@ -1,7 +1,9 @@
 // Charges the spending that gateways bring from their state folders (core/gateway/moved-usage.ts).
 //
-// In etcd, /flyball/v1/gateway/moved/NAMESPACE/SLICE has the totals that were charged so far, for the ids that begin
-// with the two digits SLICE. Invariant: the write that raises a total also queues the difference for the budget's owner.
+// In etcd, /flyball/v1/gateway/moved/SCOPE/SLICE has the totals that were charged so far, for the ids that begin with the
+// two digits SLICE. SCOPE is a digest of the namespace.
+//
+// Invariant: the write that raises a total also queues the difference for the budget's owner.
 
 import type { Correction } from '../../core/budgets/correction.ts';
 import { isNonNegativeInteger, listOf, mapOf } from '../../core/common/plain-value.ts';

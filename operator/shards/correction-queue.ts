@@ -20,6 +20,10 @@ const MAX_BATCH_SIZE = 96;
 /** How long moved usage waits for an owner that does not have its budget yet. The budget may have been removed. */
 const MOVED_WAIT_MS = 600_000;
 
+/** The format of an entry with moved usage. An owner that knows only JOB_FORMAT would drop it or turn it into debt. */
+const MOVED_FORMAT = 2;
+const FORMATS: readonly unknown[] = [JOB_FORMAT, MOVED_FORMAT];
+
 export type QueuedCorrections = { readonly key: string; readonly corrections: readonly Correction[] };
 
 /** The writes that queue these corrections: one for each shard. `id` must be unique. */
@@ -27,7 +31,10 @@ export function toQueueWrites(id: string, corrections: readonly Correction[]): S
   return [...Map.groupBy(corrections, ({ bucket }) => queueKeyOf(bucket, id))].map(([key, own]) => ({
     kind: 'put',
     key,
-    value: JSON.stringify({ format: JOB_FORMAT, corrections: own }),
+    value: JSON.stringify({
+      format: own.some(({ movedUntilMs }) => movedUntilMs !== undefined) ? MOVED_FORMAT : JOB_FORMAT,
+      corrections: own,
+    }),
   }));
 }
 
@@ -36,9 +43,11 @@ export function queueKeyOf({ ruleId }: BucketName, id: string): string {
   return prefixOf(shardOf(partsOfRule(ruleId))) + id;
 }
 
-/** Returns the shards that have corrections in the current format, given a read of CORRECTIONS_PREFIX. */
+/** Returns the shards that have corrections in a known format, given a read of CORRECTIONS_PREFIX. */
 export function shardsWithCorrections({ entries }: Reading): ReadonlySet<number> {
-  const known = entries.filter(({ value }) => value.startsWith(`{"format":${JOB_FORMAT},`));
+  const known = entries.filter(({ value }) =>
+    FORMATS.some((format) => value.startsWith(`{"format":${format},`)),
+  );
   return new Set(known.map(({ key }) => Number.parseInt(key.slice(CORRECTIONS_PREFIX.length), 10)));
 }
 
@@ -52,7 +61,7 @@ export async function readCorrections(store: Store, shard: number): Promise<Queu
   return entries.flatMap(({ key, value }) => {
     const { format, corrections } = parseJsonMap(value);
     const parsed = listOf(corrections).flatMap((each) => parseCorrection(each) ?? []);
-    return format === JOB_FORMAT ? [{ key, corrections: parsed }] : [];
+    return FORMATS.includes(format) ? [{ key, corrections: parsed }] : [];
   });
 }
 

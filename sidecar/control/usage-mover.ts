@@ -58,25 +58,33 @@ export class UsageMover {
   }
 
   async #moveAll(): Promise<void> {
-    const { namespace, store, log, rules } = this.#options;
+    const { log, rules } = this.#options;
     this.#retry?.cancel();
-    let isMoved = false;
-    for (const rule of rules().filter(({ shape }) => shape.calendar !== undefined)) {
-      const pending = this.#pending.getOrInsertComputed(rule.id, () =>
-        findSpendingOf(rule, this.#spending.keys, namespace)
-          .map((each) => this.#toMoved(each))
-          // The control plane stores neighboring ids together.
-          .sort((a, b) => (a.id < b.id ? -1 : 1)),
-      );
-      while (pending.length > 0) {
-        if (this.#isClosed) return;
-        await store.moveUsage(pending.slice(0, MAX_MOVED_PER_REQUEST));
-        pending.splice(0, MAX_MOVED_PER_REQUEST);
-        isMoved = true;
-      }
-    }
-    if (isMoved) log.info('the control plane has the spending from the state folder');
+    const budgets = rules().filter(({ shape }) => shape.calendar !== undefined);
+    const due = budgets.map((rule) => this.#pendingOf(rule)).filter((pending) => pending.length > 0);
+    // A budget without an owner must not keep the others unspent.
+    const results = await Promise.allSettled(due.map((pending) => this.#send(pending)));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    if (due.length > 0 && !this.#isClosed)
+      log.info('the control plane has the spending from the state folder');
     this.#logged = undefined;
+  }
+
+  #pendingOf(rule: LimitRule): MovedUsage[] {
+    return this.#pending.getOrInsertComputed(rule.id, () =>
+      findSpendingOf(rule, this.#spending.keys, this.#options.namespace)
+        .map((each) => this.#toMoved(each))
+        // The control plane stores neighboring ids together.
+        .sort((a, b) => (a.id < b.id ? -1 : 1)),
+    );
+  }
+
+  /** Removes the entries that the control plane confirms. */
+  async #send(pending: MovedUsage[]): Promise<void> {
+    while (pending.length > 0 && !this.#isClosed) {
+      await this.#options.store.moveUsage(pending.slice(0, MAX_MOVED_PER_REQUEST));
+      pending.splice(0, MAX_MOVED_PER_REQUEST);
+    }
   }
 
   #toMoved({ used, periodEndMs, ...bucket }: KeySpending): MovedUsage {

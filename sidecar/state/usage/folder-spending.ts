@@ -15,7 +15,8 @@ import { isRunning, listUsage, withUsageFile } from './usage-list.ts';
 export type FolderSpending = { readonly source: string; readonly keys: readonly KeySpending[] };
 
 /**
- * Returns the spending of the current periods, less what top-ups and resets have covered.
+ * Returns the spending of the current periods, less what top-ups and resets have covered. If the file has no id yet, this
+ * writes one.
  * @throws Problem if the file cannot be used.
  */
 export function readFolderSpending(folder: string, wallMs: number): FolderSpending {
@@ -56,7 +57,7 @@ function readSource(folder: string, digestContent: () => string): string {
   const id = digestContent();
   withUsageFile(folder, 'write', (file) =>
     file.inTransaction(() => {
-      file.run('CREATE TABLE content_id (id TEXT NOT NULL) STRICT');
+      file.run('CREATE TABLE IF NOT EXISTS content_id (id TEXT NOT NULL) STRICT');
       file.run('INSERT INTO content_id VALUES (?)', id);
     }),
   );

@@ -8,13 +8,21 @@ import {
 } from '../../../core/gateway/moved-usage.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
+import { Problem } from '../../../lib/runtime/problem.ts';
 import { MovedUsageRegister } from '../../../operator/gateway/moved-usage.ts';
-import { readCorrections, toBatch } from '../../../operator/shards/correction-queue.ts';
+import {
+  CORRECTIONS_PREFIX,
+  readCorrections,
+  shardsWithCorrections,
+  toBatch,
+} from '../../../operator/shards/correction-queue.ts';
 import type { Ownership } from '../../../operator/shards/ownership.ts';
 import { ShardStore } from '../../../operator/shards/shard-store.ts';
 import { readSavedUsage } from '../../../operator/shards/usage-table.ts';
 import type { Store } from '../../../operator/store/store.ts';
-import { useVirtualTime } from '../../time/virtual-time.ts';
+import { UsageMover } from '../../../sidecar/control/usage-mover.ts';
+import { SILENT } from '../../silent-log.ts';
+import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 import { createMemoryStore, MemoryKeys } from '../store/memory-store.ts';
 
 const clock = useVirtualTime();
@@ -50,6 +58,36 @@ it('moved usage stays queued for ten minutes while the owner lacks its budget', 
     toBatch(entries, [], wallMs + 600_000),
   ];
   expect(batches).toEqual([[], entries, entries]);
+});
+
+it('moved usage is queued in a format that an owner of version 0.7 leaves alone, but this version finds', async () => {
+  const { store, codeOf } = createRegister();
+  await codeOf([movedOf(1)]);
+  const reading = await store.read(CORRECTIONS_PREFIX);
+  expect(reading.entries.map(({ value }) => JSON.parse(value).format)).toEqual([2]);
+  expect([...shardsWithCorrections(reading)]).toEqual([SHARD]);
+});
+
+it('a budget whose move fails delays no other, and is retried', async () => {
+  const rules = ['first', 'second'].map(
+    (name) =>
+      ({ id: RULE_ID.replace('daily', name), namespace: 'team', shape: { calendar: {} } }) as LimitRule,
+  );
+  const keys = rules.map(({ id }) => ({ ...movedOf(1).bucket, ruleId: id, used: 3, periodEndMs: Infinity }));
+  const [moved, failing] = [[] as string[], new Set(['first'])];
+  const moveUsage = async ([entry]: readonly MovedUsage[]) => {
+    const { limit } = partsOfRule(entry?.bucket.ruleId ?? '');
+    if (failing.has(limit)) throw new Problem('UNAVAILABLE', 'no owner');
+    moved.push(limit);
+  };
+  await new UsageMover(
+    { source: 'a', keys },
+    { namespace: 'team', store: { moveUsage }, clock, log: SILENT, rules: () => rules },
+  ).move();
+  expect(moved).toEqual(['second']);
+  failing.clear();
+  await advance(1_000);
+  expect(moved).toEqual(['second', 'first']);
 });
 
 it('an owner that crashes within a large save has saved the usage of each entry that it has deleted', async () => {

@@ -63,7 +63,7 @@ export class MovedOwners implements OwnerStore {
     let logged: string | undefined;
     while (!signal.aborted) {
       try {
-        const count = await this.#copyOnce();
+        const count = await this.#copyOnce(log);
         if (count !== undefined)
           log.warn('copied the owners of stored objects to the control plane: other replicas may start now', {
             count,
@@ -80,14 +80,18 @@ export class MovedOwners implements OwnerStore {
   }
 
   /** Resolves to the number of records, or to undefined if there was nothing new to copy. */
-  async #copyOnce(): Promise<number | undefined> {
+  async #copyOnce(log: Log): Promise<number | undefined> {
     const { claims, digest, secret } = this.#read();
     if (secret === undefined && claims.size === 0) return undefined;
     const note = `copied/${digest}`;
     const [copier] = await this.#shared.ownersOf([note]);
     if (copier === undefined) {
       // The first replica that asks for the secret decides it, so this one asks before it reports success.
-      await this.#shared.secret(secret);
+      const shared = await this.#shared.secret(secret);
+      if (secret !== undefined && Buffer.compare(secret, shared) !== 0)
+        log.warn(
+          'another replica has started first, so the ids of responses and MCP sessions from before the move no longer work: callers must start new ones',
+        );
       for (const [key, claim] of claims) if (this.#ownerOf(claim) === undefined) claims.delete(key);
       await this.#copyByUser(claims);
       await this.#shared.claim(note, COPIER);

@@ -170,10 +170,13 @@ describe('after a move to a control plane', () => {
     expect(await other.ownersOf(['a', 'b'])).toEqual([undefined, undefined]);
   });
 
-  it('a secret that the replicas already use is kept', async () => {
+  it('a secret that the replicas already use is kept, with a warning', async () => {
     const { start, other } = await move({});
     const secret = await other.secret();
     expect(await start().secret()).toEqual(secret);
+    const warnings: string[] = [];
+    await start().copy({ ...SILENT, warn: (text) => warnings.push(text) }, new AbortController().signal);
+    expect(warnings[0]).toContain('no longer work');
   });
 
   it('a restart does not restore the record of a deleted object', async () => {
