@@ -87,7 +87,7 @@ identity-test: build $(KEYCLOAK)/.installed ## test sign-in, groups and a key ro
 ##@ Long runs: clusters
 
 .PHONY: e2e
-e2e: build etcd testbed .cache/service/.installed ## run all cluster tests, including the slow ones: keys, GitOps, platforms, removal, the doctor, the service; KUBE=v1.32.3 selects the version, and ONLY=doctor the files
+e2e: build etcd testbed .cache/service/.installed .cache/agent-sandbox/.installed ## run all cluster tests, including the slow ones: keys, GitOps, platforms, removal, the doctor, the service; KUBE=v1.32.3 selects the version, and ONLY=doctor the files
 	vitest run --config e2e/vitest.config.ts $(ONLY)
 
 .PHONY: e2e-faults

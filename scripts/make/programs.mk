@@ -76,6 +76,16 @@ $(KEYCLOAK)/.installed:
 	    -Dartifact=org.keycloak:keycloak-quarkus-dist:$(KEYCLOAK_VERSION):tar.gz; \
 	  cd "$$folder"; tar -xzf *.tar.gz --strip-components=1; rm *.tar.gz'
 
+# The controller of agent-sandbox, and its manifests.
+AGENT_SANDBOX := sigs.k8s.io/agent-sandbox
+AGENT_SANDBOX_VERSION := v1.0.13
+
+.PHONY: .cache/agent-sandbox/.installed
+.cache/agent-sandbox/.installed:
+	@scripts/cached $(@D) 'export GOBIN="$$folder/bin" CGO_ENABLED=0; \
+	  go install -trimpath $(AGENT_SANDBOX)/cmd/agent-sandbox-controller@$(AGENT_SANDBOX_VERSION); \
+	  cp -R "$$(go env GOMODCACHE)/$(AGENT_SANDBOX)@$(AGENT_SANDBOX_VERSION)/k8s" "$$folder"; chmod -R u+w "$$folder"'
+
 .PHONY: .cache/krew/krew
 .cache/krew/krew:
 	@$(call go-install,sigs.k8s.io/krew/cmd/krew@v0.4.3)
