@@ -58,7 +58,8 @@ type RunningCall = {
 
 /**
  * Idle keys are evicted later than in a real sidecar, whose 17,000 sweeps a day would take most of a simulation's time.
- * Eviction changes no decision. Only `resetAfterIdle` needs frequent sweeps, to notice that a key is still in use.
+ * Eviction drops only the retry times that a bucket has promised. But `resetAfterIdle` needs frequent sweeps, to notice
+ * that a key is still in use.
  */
 function sweepPaceOf({ policies }: SimulationPlan): SweepPace {
   const resetsWhenIdle = policies.rules.some(({ idleMs }) => idleMs !== undefined);

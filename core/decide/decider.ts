@@ -547,8 +547,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         this.shared?.isPinned(row) === true ||
         this.ownerBuckets.isLeased(row) ||
         this.machine?.isPinned(row) === true,
-      isWorthKeeping: (row, nowMs) =>
-        this.#queue.hasPromises(row) || this.durable?.isInDoubt(row, nowMs) === true,
+      isWorthKeeping: (row, nowMs) => this.durable?.isInDoubt(row, nowMs) === true,
       reshaped: (row) => {
         this.#queue.reshaped(row);
         this.#tracker?.reshaped(row);

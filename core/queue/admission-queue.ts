@@ -113,11 +113,6 @@ export class AdmissionQueue {
     return this.#holds.hasQueue(row);
   }
 
-  /** True if denied callers have been promised a time to retry under the bucket. */
-  hasPromises(row: BucketIndex): boolean {
-    return this.#retries.has(row);
-  }
-
   /** Call when a bucket is created. */
   track(row: BucketIndex, name: BucketName): void {
     if (this.#buckets.isGauge(row) || this.#buckets.isBudget(row)) this.#serviceTimes.track(row, name);

@@ -1,4 +1,4 @@
-// Evicting an idle bucket must change no later decision. Simulations rely on that to sweep rarely.
+// Evicting an idle bucket must not change the estimated waits. Simulations rely on that to sweep rarely.
 
 import { expect, it } from 'vitest';
 import { createCall, createRule } from '../sample-rules.ts';
