@@ -202,14 +202,15 @@ export class DurableUsage implements UsageTracker {
   }
 
   /**
-   * Returns the records that count again if the clock is set to `wallMs`, by bucket. Unlike skipped usage, they include
-   * the leases of a hub. Omits the budgets that have changed since the jump.
+   * Returns the records with a hub's leases that count again if the clock is set to `wallMs`, by bucket. Omits the
+   * budgets that have changed since the jump. All other usage returns as skipped usage.
    */
   findRevived(nowMs: number, wallMs: number): Map<BucketIndex, SavedUsage> {
     const revived = new Map<BucketIndex, SavedUsage>();
     if (wallMs >= this.#buckets.wallMs(nowMs) - JUMP_MS) return revived;
     for (const [row, { saved }] of this.#tracked) {
-      if (saved === undefined || saved.periodEndMs <= wallMs || !this.isInDoubt(row, nowMs)) continue;
+      if (saved === undefined || (saved.chunk ?? saved.accounts) === undefined) continue;
+      if (saved.periodEndMs <= wallMs || !this.isInDoubt(row, nowMs)) continue;
       if (!hasContent(this.#usageOf(row, nowMs))) revived.set(row, saved);
     }
     return revived;

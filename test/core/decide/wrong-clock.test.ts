@@ -113,8 +113,8 @@ describe.each([
     const machine = new Machine(restarts);
     expect([machine.spendOn(0, 3), machine.spendOn(day, 0)]).toEqual([3, 0]);
     machine.saveExact();
-    // The record includes one unit that was saved in advance.
-    expect([machine.spendOn(0), machine.spendOn(1)]).toEqual([1, 5]);
+    // A restart without a shutdown costs the one unit that was saved in advance.
+    expect([machine.spendOn(0), machine.spendOn(1)]).toEqual([restarts ? 1 : 2, 5]);
   });
 
   it.each([
