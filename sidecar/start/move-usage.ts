@@ -56,15 +56,16 @@ export function prepareMove(
     active.policies.rules.filter(({ shape }) => shape.calendar !== undefined).map(({ id }) => id);
   let noted: string | undefined;
   // An unusable file is reported by the calls that need it.
-  const note = (): void =>
+  const note = (ids: readonly string[]): void =>
     void attempt(() => {
-      noteGatewayBudgets(state.folder, listBudgets());
-      noted = listBudgets().join();
+      noteGatewayBudgets(state.folder, ids);
+      noted = ids.join();
     });
-  note();
+  note(listBudgets());
   active.onChange(() => {
-    if (listBudgets().join() !== noted) note();
+    const ids = listBudgets();
+    if (ids.join() !== noted) note(ids);
   });
   // Its successor may have started with a control plane in the meantime.
-  lifecycle.onStop('gateway budgets', note, 0);
+  lifecycle.onStop('gateway budgets', () => note(listBudgets()), 0);
 }

@@ -49,17 +49,15 @@ function withSkipped(record: UsageRecord, wallMs: number): UsageRecord {
 
 /** Version 0.7 gave the file no id. It gets one from its content, so that its copies still agree. */
 function readSource(folder: string, digestContent: () => string): string {
-  const known = withUsageFile(folder, 'read', (file) => {
-    const table = ['content_id', 'state_file'].find((name) => hasTable(file, name));
-    return table && file.run(`SELECT id FROM ${table}`)[0]?.id;
-  });
-  if (typeof known === 'string') return known;
+  const [known] = withUsageFile(folder, 'read', (file) =>
+    ['content_id', 'state_file']
+      .filter((table) => hasTable(file, table))
+      .flatMap((table) => file.run(`SELECT id FROM ${table}`)),
+  );
+  if (known !== undefined) return String(known.id);
   const id = digestContent();
   withUsageFile(folder, 'write', (file) =>
-    file.inTransaction(() => {
-      file.run('CREATE TABLE IF NOT EXISTS content_id (id TEXT NOT NULL) STRICT');
-      file.run('INSERT INTO content_id VALUES (?)', id);
-    }),
+    file.inTransaction(() => file.run('INSERT INTO content_id VALUES (?)', id)),
   );
   return id;
 }

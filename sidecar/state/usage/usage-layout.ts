@@ -51,6 +51,8 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS moved_use (
     rule_id TEXT NOT NULL, key TEXT NOT NULL, payer TEXT NOT NULL, used INTEGER NOT NULL, period_end_ms REAL NOT NULL
   ) STRICT;
+  -- See folder-spending.ts.
+  CREATE TABLE IF NOT EXISTS content_id (id TEXT NOT NULL) STRICT;
   -- See usage-pruning.ts.
   CREATE TABLE IF NOT EXISTS prune_cursor (name TEXT PRIMARY KEY, ${BUCKET}) STRICT, WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS prune_clock (id INTEGER PRIMARY KEY, seen_ms REAL NOT NULL, trusted_ms REAL NOT NULL) STRICT;
