@@ -6,7 +6,7 @@ import { type KeyRecord, parseKeyRecord } from '../../core/gateway/key-record.ts
 import { toClaimMs } from '../../core/gateway/own-token.ts';
 import { toApproverName } from '../../lib/admin/admin.ts';
 import { Problem } from '../../lib/runtime/problem.ts';
-import { peekClaims } from '../../sidecar/front-ends/gateway/callers/caller-token.ts';
+import { peekClaims } from '../../lib/wire/peek-claims.ts';
 import { EXIT } from '../command/command.ts';
 import { adminCommand } from '../command/target.ts';
 import { userName } from '../command/user-name.ts';

@@ -5,6 +5,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import { collect, type OutboundRequest, sendRequest } from '../../../lib/runtime/outbound/client.ts';
 import { egressFromEnv } from '../../../lib/runtime/outbound/egress.ts';
 import { readTextFile } from '../../../lib/runtime/text-file.ts';
+import { peekClaims } from '../../../lib/wire/peek-claims.ts';
 
 /** The `config` field of the auth provider. */
 type OidcConfig = Readonly<Record<string, string | undefined>>;
@@ -76,9 +77,5 @@ async function requestJson(
 
 /** The expiry of a token; 0 if it is not a JWT. The API server checks the signature. */
 function endMsOf(token: string): number {
-  try {
-    return 1_000 * Number(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()).exp);
-  } catch {
-    return 0;
-  }
+  return 1_000 * Number(peekClaims(token).exp ?? 0);
 }

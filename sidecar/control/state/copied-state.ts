@@ -8,6 +8,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../lib/runtime/clock.ts';
 import type { Log } from '../../../lib/runtime/log.ts';
 import { makeFolderSync } from '../../../lib/runtime/make-folder.ts';
+import { peekClaims } from '../../../lib/wire/peek-claims.ts';
 
 const HOLDER_FILE = 'control-holder';
 
@@ -55,10 +56,7 @@ export function watchPodUid(tokenFile: string | undefined, clock: Clock, moved: 
 /** The pod uid in a service account token; undefined if the file has no such token. The signature is not checked. */
 function readPodUid(tokenFile: string | undefined): string | undefined {
   if (tokenFile === undefined) return undefined;
-  const claims = attempt(() => {
-    const [, payload = ''] = readFileSync(tokenFile, 'latin1').split('.');
-    return JSON.parse(Buffer.from(payload, 'base64url').toString());
-  });
+  const claims = attempt(() => peekClaims(readFileSync(tokenFile, 'latin1')));
   const { uid } = mapOf(mapOf(mapOf(claims)['kubernetes.io']).pod);
   return typeof uid === 'string' ? uid : undefined;
 }

@@ -1,8 +1,8 @@
 // Recognizes the requests of a subscription, and tells accounts apart without keeping their tokens.
 
 import { hash } from 'node:crypto';
-import { parseJsonText } from '../../../core/common/json-text.ts';
 import { mapOf, textOf } from '../../../core/common/plain-value.ts';
+import { peekClaims } from '../../../lib/wire/peek-claims.ts';
 import { type Fields, fieldValue } from '../../transport/http1/fields.ts';
 
 /** Whether a request to this service is made on a subscription. `headers` is keyed by lower-case name. */
@@ -29,7 +29,6 @@ export function toDigest(values: readonly unknown[]): string {
 }
 
 function subjectOf(token: string): string {
-  const payload = Buffer.from(token.split('.')[1] ?? '', 'base64url').toString();
-  const claims = mapOf(parseJsonText(payload));
+  const claims = peekClaims(token);
   return textOf(mapOf(claims['https://api.openai.com/auth']).chatgpt_user_id ?? claims.sub);
 }

@@ -1,8 +1,7 @@
 // Finds a caller's token where SDKs send their API key, and removes it from a request before that is forwarded.
 
-import { parseJsonText } from '../../../../core/common/json-text.ts';
-import { mapOf } from '../../../../core/common/plain-value.ts';
 import { OWN_ISSUER } from '../../../../core/gateway/own-token.ts';
+import { peekClaims } from '../../../../lib/wire/peek-claims.ts';
 import type { Claims } from '../../../identity/claims.ts';
 import { PROVIDERS } from '../../../protocol/providers.ts';
 import { type Fields, fieldValue } from '../../../transport/http1/fields.ts';
@@ -26,11 +25,6 @@ export function findKeyToken({ fields, target }: RequestHead): string | undefine
       .map(tokenInProtocol)
       .find(Boolean)
   );
-}
-
-/** Decodes a token's claims without verifying them. Empty if the token is malformed. */
-export function peekClaims(token: string): Claims {
-  return mapOf(parseJsonText(Buffer.from(token.split('.', 2)[1] ?? '', 'base64url').toString()));
 }
 
 /** A request without the caller's token. */

@@ -2,6 +2,7 @@
 
 import { AGENT_CLAIM, OWN_ISSUER } from '../../../../core/gateway/own-token.ts';
 import { type Watched, type WatchOptions, watchFiles } from '../../../../lib/runtime/watched-files.ts';
+import { peekClaims } from '../../../../lib/wire/peek-claims.ts';
 import { findClaim } from '../../../identity/claims.ts';
 import { ownKeysUrl, parseUserKeys } from '../../../identity/user-keys.ts';
 import {
@@ -13,7 +14,6 @@ import {
 import type { SidecarSettings } from '../../../settings/settings.ts';
 import { TOKEN_HEADER } from '../hop.ts';
 import { type GatewaySettings, SERVICE_ACCOUNT_AUDIENCE } from '../settings.ts';
-import { peekClaims } from './caller-token.ts';
 import { openServiceAccountTokens } from './service-account-tokens.ts';
 
 /** `agent` is the claim that names the token's agent, which is not validated yet. */

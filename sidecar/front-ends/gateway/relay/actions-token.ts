@@ -6,6 +6,7 @@ import { mapOf } from '../../../../core/common/plain-value.ts';
 import { collect, sendRequest } from '../../../../lib/runtime/outbound/client.ts';
 import { proxyFromEnv } from '../../../../lib/runtime/outbound/egress.ts';
 import type { Watched, WatchOptions } from '../../../../lib/runtime/watched-files.ts';
+import { peekClaims } from '../../../../lib/wire/peek-claims.ts';
 import { JWT } from '../hop.ts';
 
 const MAX_LIFETIME_MS = 300_000;
@@ -28,7 +29,7 @@ export async function keepRenewed(
   { clock, signal, say }: WatchOptions,
 ): Promise<Token> {
   const original = given.current;
-  const { run_id: run, aud } = claimsOf(original ?? '');
+  const { run_id: run, aud } = peekClaims(original ?? '');
   const url = URL.parse(env.ACTIONS_ID_TOKEN_REQUEST_URL ?? '');
   if (original === undefined || url === null || run === undefined || run !== env.GITHUB_RUN_ID) return given;
   url.search += `&audience=${encodeURIComponent(String(aud))}`;
@@ -63,12 +64,7 @@ async function requestToken(url: URL, env: NodeJS.ProcessEnv, stopped: AbortSign
 
 /** Uses only the token's own times, so the runner's clock need not be correct. */
 function lifetimeMsOf(token: string): number {
-  const { iat, exp } = claimsOf(token);
+  const { iat, exp } = peekClaims(token);
   const lifetimeMs = (Number(exp) - Number(iat)) * 1_000;
   return lifetimeMs > 0 ? Math.min(lifetimeMs, MAX_LIFETIME_MS) : MAX_LIFETIME_MS;
-}
-
-/** Decodes the claims without verifying them, which is the server's job. */
-function claimsOf(token: string): Readonly<Record<string, unknown>> {
-  return mapOf(parseJsonText(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()));
 }
