@@ -46,10 +46,18 @@ export function isForeignKey(provider: string, key: string): boolean {
 /** A key that is random from its first character, such as Azure's or Mistral's, or a UUID. A JWT begins with `eyJ`. */
 const BARE_KEY = /^(?!eyJ)(?:[A-Za-z\d+/]{24}|[\da-f]{8}(?:-[\da-f]{4}){3}-)/;
 
+/** The domains in the claim `iss` of each provider's own JWTs. */
+const TOKEN_ISSUERS: Readonly<Record<string, RegExp>> = {
+  openai: /\bopenai\.com\b/,
+  anthropic: /\b(?:anthropic\.com|claude\.(?:ai|com))\b/,
+  gemini: /\b(?:google|googleapis|gserviceaccount)\.com\b/,
+};
+
 /**
- * Like `isForeignKey`, but false for a JWT and for a key with an unknown prefix. A provider may introduce new kinds of
- * tokens, and an agent that holds one must keep working.
+ * Like `isForeignKey`, but false for a key with an unknown prefix. A provider may introduce new kinds of tokens, and an
+ * agent that holds one must keep working. `issuer` is the claim `iss` if the key is a JWT that has one, and else empty.
  */
-export function isOtherIssuersKey(provider: string, key: string): boolean {
+export function isOtherIssuersKey(provider: string, key: string, issuer: string): boolean {
+  if (issuer !== '') return TOKEN_ISSUERS[provider]?.test(issuer) === false;
   return isForeignKey(provider, key) && (publicPrefixOf(key) !== '' || BARE_KEY.test(key));
 }

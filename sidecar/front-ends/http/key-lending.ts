@@ -1,11 +1,13 @@
 // Decides whether a request may borrow a provider's key. A sidecar and a gateway allow the same routes.
 // It also keeps an LLM gateway's key from the provider whose address Flyball has put in that gateway's place.
 
+import { textOf } from '../../../core/common/plain-value.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { deniedRouteOf } from '../../../core/denial/route.ts';
 import { matchesAny } from '../../../core/policy/value/glob.ts';
 import { isForeignKey, isOtherIssuersKey } from '../../../core/providers/api-keys.ts';
 import { KEY_PLACEHOLDER } from '../../../lib/agent-env/key-placeholder.ts';
+import { peekClaims } from '../../../lib/wire/peek-claims.ts';
 import { denial } from '../../call/denials.ts';
 import { OTHER_SERVICE } from '../../protocol/providers.ts';
 import { fieldValue, selectFields } from '../../transport/http1/fields.ts';
@@ -120,7 +122,8 @@ function isMisdirected({ source }: HeldKey, provider: string): boolean {
 function hasOtherIssuersKey({ request, upstream }: Borrower, provider: string): boolean {
   return upstream.service.keyHeaders.some((header) => {
     const key = fieldValue(request.fields, header)?.replace(/^Bearer +/i, '');
-    return key !== undefined && isOtherIssuersKey(provider, key) && !key.endsWith(KEY_PLACEHOLDER);
+    if (key === undefined || key.endsWith(KEY_PLACEHOLDER)) return false;
+    return isOtherIssuersKey(provider, key, key.startsWith('eyJ') ? textOf(peekClaims(key).iss) : '');
   });
 }
 

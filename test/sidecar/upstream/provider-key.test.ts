@@ -176,7 +176,15 @@ describe("a provider's key", () => {
   );
 });
 
+const jwtOf = (iss: string) =>
+  `eyJhbGciOiJSUzI1NiJ9.${Buffer.from(JSON.stringify({ iss })).toString('base64url')}.c2ln`;
+
 it.each([
+  [jwtOf('https://sts.windows.net/tenant/'), false, 403],
+  [jwtOf('https://sts.windows.net/tenant/'), true, 502],
+  [jwtOf('flyball'), false, 403],
+  [jwtOf('https://keycloak.example/realms/openai'), false, 403],
+  [jwtOf('https://auth.openai.com'), false, 502],
   ['sk-ZmFrZS1saXRlbGxtLWtleQ', false, 403],
   ['sk-or-v1-0123456789abcdef0123', false, 403],
   ['0123456789abcdef0123456789abcdef', false, 403],
