@@ -23,7 +23,7 @@ const LOADS = [questions(QUESTIONS.messages), firstTurns(MESSAGES), firstTurns(R
   callers: 2,
 }));
 
-async function measure(start: typeof startGateway) {
+async function measure(start: typeof startBare) {
   const monitor = await createBlockMonitor();
   await using driver = new Driver(await start(rig, monitor.env));
   const playEach = async (calls?: number): Promise<void> => {

@@ -10,8 +10,9 @@ import {
   type Encoding,
   overHttp,
   overWebSocket,
+  withHeader,
 } from './interfaces/connections.ts';
-import { embeddings, firstTurns, longTurns, questions, searches } from './interfaces/loads.ts';
+import { embeddings, firstTurns, longTurns, questions, screenshots, searches } from './interfaces/loads.ts';
 import { type Side, toRow } from './interfaces/measure.ts';
 import {
   startBare,
@@ -21,6 +22,7 @@ import {
   startGateway,
   startJoined,
   startSidecar,
+  startSigning,
   startTracing,
   startUnderControl,
   startWithTls,
@@ -47,9 +49,11 @@ function connecting(connect: (sidecar: Subject & { readonly url: string }) => Co
 }
 
 const compressed = (encoding: Encoding) => connecting((sidecar) => compressing(sidecar.connect(), encoding));
+const acceptingGzip = connecting((sidecar) => withHeader(sidecar.connect(), 'accept-encoding', 'gzip'));
 const overHttp2 = connecting(({ url }) => overHttp(new H2CClient(url)));
 
 const STREAMS = { small: firstTurns(RESPONSES), large: longTurns(RESPONSES) };
+const IMAGES = { small: screenshots(1, 50_000, 25), large: screenshots(5, 750_000, 2) };
 const TEXTS = generate(256, (at) => buildLog(`text-${at}`, 1_500));
 const TOKEN_IDS = generate(1_000, (text) =>
   generate(290, (at) => Math.floor(scatter(text * 290 + at) * 100_000)),
@@ -82,12 +86,25 @@ await runRows([
   row('tracing', modelCalls(startTracing), PLAIN),
   row('gzip_request', modelCalls(compressed('gzip')), PLAIN),
   row('zstd_request', modelCalls(compressed('zstd')), PLAIN),
+  // Under a budget, streams are requested uncompressed.
+  row('gzip_response', { start: acceptingGzip, loads: { small: questions(QUESTIONS.messages) } }, PLAIN),
+  row('images', { start: startSidecar, loads: IMAGES }, ['bare', { start: startBare, loads: IMAGES }]),
   row('control_plane', modelCalls(startUnderControl), PLAIN),
-  row('join', modelCalls(startJoined), PLAIN),
+  row(
+    'join',
+    modelCalls(async () => startJoined(rig, await startSidecar(rig))),
+    PLAIN,
+  ),
   row(...GATEWAY, PLAIN),
+  row(
+    'joined_gateway',
+    modelCalls(async () => startJoined(rig, await startGateway(rig))),
+    GATEWAY,
+  ),
   row('replicas', modelCalls(startForwarding), GATEWAY),
   row('gemini', modelCalls(startSidecar, QUESTIONS.gemini), PLAIN),
   row(...BEDROCK, PLAIN),
+  row('signed', modelCalls(startSigning, QUESTIONS.converse), BEDROCK),
   row('http2', modelCalls(overHttp2, QUESTIONS.converse), BEDROCK),
   row('websocket', { start: connecting(overWebSocket), loads: STREAMS }, [
     'http',

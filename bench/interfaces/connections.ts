@@ -10,6 +10,7 @@ import { WebSocket } from 'ws';
 import { CallKind } from '../../proto/gen/flyball/v1/call_pb.ts';
 import { LimitsService, Outcome } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { EVENT_STREAM_TYPE } from '../../sidecar/protocol/bedrock/event-stream/frame.ts';
+import { type AwsKeys, hashBody, sign, toSigningTime } from '../../sidecar/upstream/aws/signature.ts';
 import type { Post } from '../turn/conversation.ts';
 import { RESPONSES } from '../turn/responses.ts';
 import { decodeFrames } from './converse.ts';
@@ -46,6 +47,26 @@ export function compressing({ post, close }: Connection, encoding: Encoding): Co
   return {
     post: (url, headers, body) =>
       post(url, { ...headers, 'content-encoding': encoding }, COMPRESSORS[encoding](body)),
+    close,
+  };
+}
+
+/** Adds a header to each request. */
+export function withHeader({ post, close }: Connection, name: string, value: string): Connection {
+  return { post: (url, headers, body) => post(url, { ...headers, [name]: value }, body), close };
+}
+
+/** Replaces each request's API key with an AWS signature. */
+export function signing({ post, close }: Connection, keys: AwsKeys): Connection {
+  const scope = { region: 'us-east-1', service: 'bedrock', headerNames: ['host'] };
+  return {
+    post: async (url, headers, body) => {
+      const { host, pathname: target } = url;
+      const parts = { method: 'POST', host, target, fields: [], bodyHash: await hashBody(body) };
+      const time = toSigningTime(Date.now());
+      const [, authorization = ''] = sign(parts, scope, keys, time);
+      return post(url, { ...headers, authorization, 'x-amz-date': time }, body);
+    },
     close,
   };
 }

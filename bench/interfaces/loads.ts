@@ -1,13 +1,13 @@
 // The calls that a row sends. Each load checks every response.
 
-import { randomUUID } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { Conversation, type Post } from '../turn/conversation.ts';
 import { API_KEY, OUTPUT_TOKENS, type TurnApi } from '../turn/workload.ts';
 import { EMBEDDING_MODEL, EMBEDDING_TOKENS, toEmbeddings } from './embeddings.ts';
-import type { QuestionApi } from './questions.ts';
+import { QUESTIONS, type QuestionApi } from './questions.ts';
 import { type SearchArguments, toSearchCall, toSearchResponse } from './search-tool.ts';
 import type { Counter, Subject } from './subject.ts';
-import { buildLog } from './texts.ts';
+import { buildLog, generate } from './texts.ts';
 
 export type Load = {
   /** The number of concurrent callers, each with its own connection. */
@@ -46,6 +46,22 @@ export function questions(
       };
     },
   };
+}
+
+/** The signature and header of a PNG file with 1,280 by 720 pixels. */
+const PNG_START = Buffer.from('89504e470d0a1a0a0000000d4948445200000500000002d0', 'hex');
+
+/** Questions to Anthropic's API about `count` screenshots of `bytes` each. */
+export function screenshots(count: number, bytes: number, calls: number): Load {
+  const images = generate(count, () => {
+    const data = Buffer.concat([PNG_START, randomBytes(bytes)]).toString('base64');
+    return { type: 'image', source: { type: 'base64', media_type: 'image/png', data } };
+  });
+  const request = (text: string): object => ({
+    ...QUESTIONS.messages.request(text),
+    messages: [{ role: 'user', content: [{ type: 'text', text }, ...images] }],
+  });
+  return { ...questions({ ...QUESTIONS.messages, request }), calls };
 }
 
 /** Conversations that start with 800 KB of build logs, and grow by 10 KB in each turn. */

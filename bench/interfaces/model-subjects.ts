@@ -14,7 +14,7 @@ import { SIDECARS } from '../turn/proxies.ts';
 import { startReplicas } from '../turn/replicas.ts';
 import { type ServeOptions, startServe } from '../turn/serve.ts';
 import { API_KEY } from '../turn/workload.ts';
-import { overHttp } from './connections.ts';
+import { overHttp, signing } from './connections.ts';
 import { PROXIED_HOST, type Rig } from './rig.ts';
 import { countingAt, type Subject, toSubject } from './subject.ts';
 
@@ -71,6 +71,14 @@ export async function startTracing(rig: Rig): Promise<Subject> {
   };
 }
 
+/** A sidecar that verifies each call's AWS signature, and signs it again. */
+export async function startSigning(rig: Rig): Promise<Subject> {
+  const keys = { accessKeyId: 'AKIABENCH', secretAccessKey: API_KEY };
+  const env = { AWS_ACCESS_KEY_ID: keys.accessKeyId, AWS_SECRET_ACCESS_KEY: keys.secretAccessKey };
+  const sidecar = await startSidecar(rig, { env });
+  return { ...sidecar, connect: () => signing(sidecar.connect(), keys) };
+}
+
 export async function startUnderControl(rig: Rig): Promise<Subject> {
   const control = await startControl(LOAD_CORE, RULES);
   const sidecar = await startSidecar(rig, { words: ['--control', `http://${control.address}`] });
@@ -83,7 +91,7 @@ function asGateway(caller: NonNullable<Subject['caller']>): Pick<Subject, 'calle
 }
 
 /** A gateway that lends its provider's key. */
-export async function startGateway(rig: Rig, env: NodeJS.ProcessEnv = {}): Promise<Subject> {
+export async function startGateway(rig: Rig, env: NodeJS.ProcessEnv = {}): Promise<Sidecar> {
   const folder = temporaryFolder();
   const { flags, ca, sign } = createCredentials(folder);
   const [address, keyFile] = [`127.0.0.1:${await findFreePort()}`, join(folder, 'provider.key')];
@@ -95,6 +103,7 @@ export async function startGateway(rig: Rig, env: NodeJS.ProcessEnv = {}): Promi
   return {
     ...gateway,
     ...asGateway({ ca, token: await sign('ann') }),
+    url: `https://${address}`,
     baseOf: ({ provider }) => `https://${address}/${provider}`,
   };
 }
@@ -134,11 +143,14 @@ export async function startCapturing({ tlsOrigin, caFile }: Rig): Promise<Subjec
   };
 }
 
-/** `flyball run --join` with a budget of its own, together with the server that it joins. */
-export async function startJoined(rig: Rig): Promise<Subject> {
-  const server = await startSidecar(rig);
+/** `flyball run --join` with a budget of its own, together with the server or gateway that it joins. */
+export async function startJoined({ origin }: Rig, server: Sidecar): Promise<Subject> {
   const words = ['--join', server.url, '--budget', '900000'];
-  const { origin } = rig;
+  const folder = temporaryFolder();
+  for (const [name, content] of Object.entries(server.caller ?? {})) {
+    writeFileSync(join(folder, name), content);
+    words.push(`--${name}`, join(folder, name));
+  }
   // A run joins only a server that forwards to the same providers as the run would.
   const providers = {
     ANTHROPIC_BASE_URL: origin,

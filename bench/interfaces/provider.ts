@@ -56,17 +56,22 @@ function sendJson(response: ServerResponse, json: string | Buffer, headers = {})
   response.writeHead(200, { ...JSON_TYPE, 'content-length': Buffer.byteLength(json), ...headers }).end(json);
 }
 
-const embeddings = new Map<string, Buffer>();
+const bodies = new Map<string, Buffer>();
 
-/** The query says how many vectors to return. They are compressed if the request accepts that. */
-function sendEmbeddings(response: ServerResponse): void {
+/** Sends the same JSON for each request to a URL. It is compressed if the request accepts that. */
+function sendCached(response: ServerResponse, create: (url: string) => string): void {
   const { url = '', headers } = response.req;
   const isGzip = headers['accept-encoding']?.includes('gzip') ?? false;
-  const body = embeddings.getOrInsertComputed(`${url} ${isGzip}`, () => {
-    const json = Buffer.from(toEmbeddings(Number(/vectors=(\d+)/.exec(url)?.[1])));
+  const body = bodies.getOrInsertComputed(`${url} ${isGzip}`, () => {
+    const json = Buffer.from(create(url));
     return isGzip ? gzipSync(json) : json;
   });
   sendJson(response, body, isGzip ? { 'content-encoding': 'gzip' } : {});
+}
+
+/** The query says how many vectors to return. */
+function sendEmbeddings(response: ServerResponse): void {
+  sendCached(response, (url) => toEmbeddings(Number(/vectors=(\d+)/.exec(url)?.[1])));
 }
 
 function acceptTraces(response: ServerResponse): void {
@@ -77,10 +82,10 @@ function acceptTraces(response: ServerResponse): void {
 /** Each key is a path, with or without its query. */
 const ROUTES = new Map<string, Route>([
   ...[MESSAGES, RESPONSES, GEMINI, CONVERSE].map((api) => [api.path, toStreamRoute(api)] as const),
-  ...Object.values(QUESTIONS).map(({ path, response: fields }): [string, Route] => {
-    const json = Buffer.from(JSON.stringify(fields));
-    return [path, (response) => sendJson(response, json)];
-  }),
+  ...Object.values(QUESTIONS).map(({ path, response: fields }): [string, Route] => [
+    path,
+    (response) => sendCached(response, () => JSON.stringify(fields)),
+  ]),
   ['/v1/embeddings', sendEmbeddings],
   ['/mcp', (response, body) => sendJson(response, search(body.toString()))],
   ['/v1/traces', acceptTraces],
