@@ -104,9 +104,12 @@ function damage(body: string, [place, edit]: [number, string | { json: unknown }
   return body.slice(0, index) + JSON.stringify(edit.json) + body.slice(index + scalar.length);
 }
 
-/** Corruption can detach a fragment from its tool call. The fragment is then withheld, although nothing is denied. */
+/**
+ * Corruption can detach a fragment from its tool call, or turn a call into one of an unknown kind. Both are withheld,
+ * although nothing is denied.
+ */
 function piecesIn(body: string): number {
-  return body.split(/partial_json"|functionCall"|arguments"|arguments\.delta"/).length;
+  return body.split(/partial_json"|Call"|arguments"|arguments\.delta"/).length;
 }
 
 describe('a response', () => {
