@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { attempt } from '../../../core/common/attempt.ts';
 import { parseJsonText } from '../../../core/common/json-text.ts';
 import { MODEL_CALL } from '../../../scripts/reference/allowed-differences.ts';
 import type { ReceivedRequest } from '../../cli/capture/internet.ts';
@@ -61,7 +62,9 @@ function linesOf(text: string): readonly string[] {
 }
 
 function factsOfFile(home: string, path: string): Fact[] {
-  const content = readFileSync(join(home, path));
+  // A program's background process may have deleted the file since it was listed.
+  const content = attempt(() => readFileSync(join(home, path)));
+  if (content === undefined) return [];
   const isText = content.length <= MAX_TEXT_BYTES && !content.includes(0);
   return [['file', path], ...(isText ? factsOfText(`file ${path}`, content.toString()) : [])];
 }
