@@ -3,7 +3,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { LATEST_FOLDER, TERMINAL_AGENTS } from '../agents.ts';
 
 const run = (program: string, ...words: readonly string[]): void =>
@@ -11,6 +11,7 @@ const run = (program: string, ...words: readonly string[]): void =>
 
 const agents = TERMINAL_AGENTS.filter(({ name }) => name.startsWith(process.env.CLIENT ?? ''));
 const ofNpm = agents.filter(({ program }) => program.startsWith('node_modules/'));
+const ofPip = agents.filter((agent) => !ofNpm.includes(agent));
 
 rmSync(LATEST_FOLDER, { recursive: true, force: true });
 mkdirSync(LATEST_FOLDER, { recursive: true });
@@ -19,10 +20,12 @@ if (ofNpm.length > 0) {
   run('npm', 'install', ...options, ...ofNpm.map(({ id }) => `${id}@latest`));
   run('npm', 'ls', '--prefix=.');
 }
-for (const { id, extras = '', program } of agents.filter((agent) => !ofNpm.includes(agent))) {
+// With a newer Python, pip would fall back to old releases of aider and Hermes Agent.
+if (ofPip.length > 0) run(resolve('scripts/conda-forge'), join(LATEST_FOLDER, '.python'), 'python=3.12');
+for (const { id, extras = '', program } of ofPip) {
   const environment = join(LATEST_FOLDER, program, '../..');
   const python = join(environment, 'bin/python3');
-  run('python3', '-m', 'venv', environment);
+  run('.python/bin/python', '-m', 'venv', environment);
   run(python, '-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', id + extras);
   run(python, '-c', `from importlib.metadata import version; print('${id}', version('${id}'))`);
 }
