@@ -24,6 +24,8 @@ export function createNodeLayer(
   copy(node.license, 'usr/share/doc/node/LICENSE');
   for (const { path, file, owner } of libraries) {
     copy(file, path);
+    // A toolchain may have installed its libraries with any mode.
+    chmodSync(join(directory, path), 0o755);
     // The copyright file may be missing, because minimal systems are installed without documentation.
     if (owner && existsSync(owner.copyrightFile))
       copy(owner.copyrightFile, `usr/share/doc/${owner.name}/copyright`);
