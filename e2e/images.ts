@@ -62,6 +62,26 @@ export async function buildImages(
   }
 }
 
+/**
+ * Builds the image of another checkout, under the name `name`. Only the layer of Node is ours, because an earlier version
+ * may not find this machine's libraries. `use` receives the archive and must not retain it.
+ */
+export async function buildImageOf(
+  checkout: string,
+  name: string,
+  use: (archive: string) => Promise<void>,
+): Promise<void> {
+  const folder = createImageFolder();
+  try {
+    const words = ['scripts/build-layers.ts', join(folder, 'other')];
+    execFileSync(join(checkout, 'node_modules/node/bin/node'), words, { cwd: checkout });
+    await writeArchive(folder, name, ['node', 'other/app'], APP_START.command);
+    await use(toArchivePath(folder, name));
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
 /** A folder for archives, and for the layers that they are made of. */
 function createImageFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'flyball-e2e-'));

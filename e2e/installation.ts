@@ -4,11 +4,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { MeterReport } from '../examples/provider/meter.ts';
-import { IMAGE, LOCAL_REGISTRY } from '../scripts/release/version.ts';
+import { LOCAL_REGISTRY } from '../scripts/release/version.ts';
 import type { Cluster } from './cluster/cluster.ts';
-import { runProgram } from './cluster/program.ts';
 import { startCluster } from './cluster/start-cluster.ts';
-import { buildImages, IMAGE_ALIASES, type Programs } from './images.ts';
+import { buildImageOf, buildImages, IMAGE_ALIASES, type Programs } from './images.ts';
 import { type Placeholders, type Section, scriptOf } from './manual.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
@@ -16,7 +15,6 @@ const CHART = `${ROOT}helm/flyball`;
 
 /** The checkout of the last release, which `make e2e-faults` builds. */
 const RELEASED = process.env.FLYBALL_RELEASED ?? '';
-export const RELEASED_CHART = join(RELEASED, 'helm/flyball');
 
 /** An installation of Flyball, with the operations that tests need. */
 export class Installation {
@@ -52,20 +50,20 @@ export class Installation {
     await this.cluster.run('helm', ['upgrade', '--install', 'flyball', CHART, ...where, ...settings]);
   }
 
-  /** Installs the last release with its own chart and image. */
-  async installRelease(): Promise<void> {
-    await runProgram('make', ['-C', RELEASED, 'image']);
-    const { version } = JSON.parse(readFileSync(join(RELEASED, 'package.json'), 'utf8'));
-    const named = (tag: string): string => `${LOCAL_REGISTRY}/flyball:${tag}`;
-    const copy = (from: string, to: string) =>
-      this.cluster.onNode(`ctr --namespace k8s.io images tag --force ${from} ${to}`);
-    // Until the next version is set, the release's image has the same name as the current one.
-    await copy(IMAGE, named('current'));
-    await this.cluster.load(join(RELEASED, 'flyball.tar'));
-    await copy(named(version), named('released'));
-    await copy(named('current'), IMAGE);
-    const where = ['--namespace', 'flyball', '--create-namespace', '--wait', '--set', 'image.tag=released'];
-    await this.cluster.run('helm', ['install', 'flyball', RELEASED_CHART, ...where]);
+  /** Installs the last release with its own chart and program. */
+  async installRelease(...values: readonly string[]): Promise<void> {
+    await buildImageOf(RELEASED, `${LOCAL_REGISTRY}/flyball:released`, (archive) =>
+      this.cluster.load(archive),
+    );
+    const settings = ['image.tag=released', ...values].flatMap((value) => ['--set', value]);
+    const where = ['--namespace', 'flyball', '--create-namespace', '--wait'];
+    await this.cluster.run('helm', [
+      'install',
+      'flyball',
+      join(RELEASED, 'helm/flyball'),
+      ...where,
+      ...settings,
+    ]);
   }
 
   /** Runs kubectl with the `flyball` plugin available. */

@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { IMAGE, VERSION } from '../../scripts/release/version.ts';
 import { AgentsUnderLimit } from '../agents-under-limit.ts';
 import { changePolicy } from '../change-policy.ts';
-import { Installation, RELEASED_CHART } from '../installation.ts';
+import { Installation } from '../installation.ts';
 
 const CHART = new URL('../../helm/flyball', import.meta.url).pathname;
 const WAIT = ['--wait', '--timeout', '5m'];
-const NO_VOLUME = ['--set', 'etcd.persistence.enabled=false'];
+const NO_VOLUME = 'etcd.persistence.enabled=false';
 
 const UPGRADE = 'docs/guides/upgrade.md#in-a-cluster';
 
@@ -79,16 +79,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   let before = '';
 
   beforeAll(async () => {
-    const olderEtcd = ['--set', 'etcd.image.repository=flyball.dev/etcd,etcd.image.tag=3.6.8'];
-    await helm(
-      'install',
-      'flyball',
-      RELEASED_CHART,
-      '--create-namespace',
-      ...olderEtcd,
-      ...NO_VOLUME,
-      ...WAIT,
-    );
+    await flyball.installRelease('etcd.image.repository=flyball.dev/etcd,etcd.image.tag=3.6.8', NO_VOLUME);
     before = (await members()) + (await verify());
   }, 600_000);
 
@@ -99,7 +90,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
 
   it('is unaffected by an upgrade to an image that cannot be pulled', async () => {
     const missing = ['--set', 'etcd.image.tag=missing,etcd.image.pullPolicy=Never', '--timeout', '45s'];
-    await expect(helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...missing)).rejects.toThrow(
+    await expect(helm('upgrade', 'flyball', CHART, '--set', NO_VOLUME, ...missing)).rejects.toThrow(
       /pre-upgrade hooks failed/,
     );
     expect(await flyball.kubectl('get', 'jobs', '-n', 'flyball')).toContain('pull-etcd-image');
@@ -108,7 +99,7 @@ describe('an etcd without a volume', { timeout: 600_000 }, () => {
   });
 
   it('keeps its pod and data during an upgrade', async () => {
-    await helm('upgrade', 'flyball', CHART, ...NO_VOLUME, ...WAIT);
+    await helm('upgrade', 'flyball', CHART, '--set', NO_VOLUME, ...WAIT);
     expect((await members()) + (await verify())).toBe(before);
   });
 
