@@ -339,6 +339,8 @@ function* wrongEnding(
   const mayBreak =
     facts.some(({ is }) => is === 'cut') ||
     story.has(['shutdown'], 0, at) ||
+    // Keep-alives have begun the response of an undecidable tool call, and plain JSON has no event for an error.
+    (call.via === 'chat' && call.uses.length > 0 && left && story.has(['control-lost'], 0, at)) ||
     (left && story.rules(trip.at, at).some((rules) => stopsOf(rules, call, trip.atMs).length > 0));
   if (how === 'broken' && !mayBreak) yield found('no-answer', trip, 'its connection broke');
 }
