@@ -75,7 +75,8 @@ export const CLAUDE_CODE: TerminalAgent = {
   quit: '/exit',
   startServer: 'claude --bg',
   toServer: ['Left', 'Enter'],
-  otherStarts: ['sh -c claude', 'claude --continue'],
+  // In the other order, Claude Code would ask whether a session from another base URL may go to Anthropic.
+  otherStarts: ['claude --continue', 'sh -c claude'],
   needServer: ['claude --bg hello', 'claude agents'],
 };
 
