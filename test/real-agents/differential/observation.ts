@@ -69,10 +69,12 @@ function factsOfFile(home: string, path: string): Fact[] {
   return [['file', path], ...(isText ? factsOfText(`file ${path}`, content.toString()) : [])];
 }
 
-/** How often a program polls, or retries a 404, depends on timing. */
+/** How often a program polls, or retries a read or an MCP handshake after a 404, depends on timing. */
 function withoutRepeatedReads(requests: readonly ReceivedRequest[]): readonly ReceivedRequest[] {
-  const keyOf = ({ method, url, headers }: ReceivedRequest, at: number): string | number =>
-    method === 'GET' ? mask(`${url} ${headers['user-agent']}`) : at;
+  const keyOf = ({ method, url, headers, body }: ReceivedRequest, at: number): string | number =>
+    method === 'GET' || body.includes('"method":"initialize"')
+      ? mask(`${method} ${url} ${headers['user-agent']}`)
+      : at;
   return [...new Map(requests.map((request, at) => [keyOf(request, at), request])).values()];
 }
 
