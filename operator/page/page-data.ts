@@ -12,17 +12,20 @@ import type { PageSource } from '../../web/server/page-source.ts';
 import { listAgents } from '../agent-records.ts';
 import type { ReplicaHistory } from '../history/replica-history.ts';
 import type { ControlReplicaOptions } from '../replica-options.ts';
-import type { ReplicaState } from '../replica-state.ts';
 import { matchesRunningAgent, withActiveNames } from '../running-agents.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
+import type { DelayStatus } from '../sidecars/owner-delay.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import { type SidecarStream, toResponse, type UsageOrActivity } from '../sidecars/sidecar-stream.ts';
 import { ActivityBoard } from './activity-board.ts';
 import { LimitExchange } from './limit-exchange.ts';
 import { createPageSource, type ShownReplica } from './page-source.ts';
 
-/** Sidecars report every 2 s. Above about 700 sidecars the interval grows, to 30 s at 10,000. */
-const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
+/**
+ * Sidecars report every 2 s. Above about 700 sidecars the interval grows, to 30 s at 10,000. No call waits for these
+ * reports, so an overloaded replica asks for fewer.
+ */
+const PACE = { shortestMs: 2_000, overloadedMs: 15_000, msPerSidecar: 3, longestMs: 30_000 };
 
 export class PageData {
   readonly source: PageSource;
@@ -36,16 +39,18 @@ export class PageData {
   readonly #sampler: LimitSampler;
   readonly #limits: LimitExchange;
   readonly #onActivity: ControlReplicaOptions['onActivity'];
+  readonly #isOverloaded: () => boolean;
   #stopReplying: (() => void) | undefined;
 
   constructor(
-    replica: ShownReplica & { readonly state: Pick<ReplicaState, 'sidecars'> },
+    replica: ShownReplica & { readonly sidecarServer: { readonly delay: DelayStatus } },
     shards: OwnedShards,
     history: ReplicaHistory,
     options: ControlReplicaOptions,
   ) {
     this.#history = history;
     this.#onActivity = options.onActivity;
+    this.#isOverloaded = () => replica.sidecarServer.delay.overload !== undefined;
     this.#sampler = new LimitSampler(shards, options.clock);
     this.#limits = new LimitExchange({
       ...options,
@@ -81,7 +86,8 @@ export class PageData {
 
   /** The report interval that sidecars are instructed to use. */
   get reportEveryMs(): number {
-    return Math.min(PACE.longestMs, Math.max(PACE.shortestMs, PACE.msPerSidecar * this.#board.sidecars));
+    const shortestMs = this.#isOverloaded() ? PACE.overloadedMs : PACE.shortestMs;
+    return Math.min(PACE.longestMs, Math.max(shortestMs, PACE.msPerSidecar * this.#board.sidecars));
   }
 
   /** See `Approval.isWaiting`. */

@@ -5,6 +5,7 @@ import { SILENT } from '../../silent-log.ts';
 import { VirtualClock } from '../../time/virtual-clock.ts';
 import { advance, useVirtualTime } from '../../time/virtual-time.ts';
 import { ControlWorld, type WorldReplica } from '../control-world.ts';
+import { ControlClient } from './control-client.ts';
 
 const BEGINS = 'this replica is overloaded and replies late to sidecars: give it more CPU';
 const ENDS = 'this replica is no longer overloaded';
@@ -80,12 +81,32 @@ describe('a replica', () => {
     return (await fetch(`http://127.0.0.1:${healthPort}/metrics`)).text();
   }
 
-  it('shows the lag of its event loop in its metrics and its view, until it recovers', async () => {
-    const replica = await startReplica();
+  async function lag(): Promise<void> {
     for (let turn = 0; turn < 20; turn++) {
       clock.skip(1_499);
       await advance(1);
     }
+  }
+
+  it('asks for fewer usage and activity reports while it is overloaded', async () => {
+    const { address } = await startReplica();
+    const readPace = async () => {
+      const client = new ControlClient(address);
+      client.hello();
+      const { reportEveryMs } = await client.hear('welcome');
+      client.close();
+      return reportEveryMs;
+    };
+    expect(await readPace()).toBe(2_000);
+    await lag();
+    expect(await readPace()).toBe(15_000);
+    await advance(40_000);
+    expect(await readPace()).toBe(2_000);
+  });
+
+  it('shows the lag of its event loop in its metrics and its view, until it recovers', async () => {
+    const replica = await startReplica();
+    await lag();
     const metrics = await scrape(replica);
     expect(metrics).toContain('flyball_control_delay_seconds{observer="replica"} 0.5\n');
     expect(metrics).toContain('\nflyball_control_overloaded 1\n');
