@@ -3,7 +3,7 @@
 
 import type { AgentOptions } from 'node:https';
 import type { Cluster, DispatcherOptions, User } from '@kubernetes/client-node';
-import { Agent, type Dispatcher } from 'undici';
+import { Agent, type buildConnector, type Dispatcher } from 'undici';
 import { createClock } from '../../../lib/runtime/clock.ts';
 import { Problem } from '../../../lib/runtime/problem.ts';
 import { within } from '../../../lib/runtime/wait.ts';
@@ -20,6 +20,9 @@ const LOGIN_TIMEOUT_MS = 60_000;
 
 /** The timeout for response headers, and by default between two chunks of the body. */
 const REQUEST_TIMEOUT_MS = 15_000;
+
+/** How long an idle connection stays open. Undici's default of 4 s would end it between two reconciliations. */
+const IDLE_MS = 30_000;
 
 type Login = { readonly headers: Readonly<Record<string, string>>; readonly agent: Dispatcher };
 
@@ -65,13 +68,17 @@ export class SharedKubeConfig extends KubeConfig {
     context.setDispatcher(agent);
   }
 
-  /** Asks the library for a new Agent only when certificates or the proxy have changed. */
+  /** Replaces the Agent only when certificates or the proxy have changed. The library makes the one for a proxy. */
   override createDispatcherOptions(cluster: Cluster | null, tls: AgentOptions): DispatcherOptions {
     const options = super.createDispatcherOptions(cluster, tls);
     const before = this.#connectionText;
     this.#connectionText = JSON.stringify(options);
     if (this.#connectionText === before) return { type: 'none' };
-    return options.type === 'none' ? { type: 'agent', connect: {} } : options;
+    if (options.type === 'proxy' || options.type === 'socks') return options;
+    // The cast is safe: the library passes these options to an Agent too, and sets none of them to undefined.
+    const connect = (options.type === 'agent' ? options.connect : {}) as Partial<buildConnector.BuildOptions>;
+    this.#replaceAgent(new Agent({ connect, keepAliveTimeout: IDLE_MS }));
+    return { type: 'none' };
   }
 
   /** Makes the next request read the files again. Call it after a connection failure: the CA may have changed. */
@@ -130,12 +137,14 @@ export class SharedKubeConfig extends KubeConfig {
     await super.applySecurityAuthentication(probe);
     const headers = { ...probe.getHeaders(), 'user-agent': 'flyball' };
     const made = probe.getDispatcher();
-    if (made !== undefined) {
-      // The old Agent finishes its open requests.
-      this.#agent.close().catch(() => undefined);
-      this.#agent = made;
-    }
+    if (made !== undefined) this.#replaceAgent(made);
     return { headers, agent: this.#agent.compose(withDefaults) };
+  }
+
+  /** The old Agent finishes its open requests. */
+  #replaceAgent(agent: Dispatcher): void {
+    this.#agent.close().catch(() => undefined);
+    this.#agent = agent;
   }
 }
 

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ApiClient, type WatchEvent } from '../../../../operator/kube/api/api-client.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../../sidecar/until.ts';
@@ -16,7 +16,8 @@ afterEach(() => folder.remove());
 
 /** Opens a client to a server with this request handler. */
 async function open(answer: RequestListener, silenceMs?: number): Promise<ApiClient> {
-  const server = createServer(answer).listen(0, '127.0.0.1');
+  // Like the API server, it does not announce how long it keeps an idle connection.
+  const server = createServer({ keepAliveTimeout: 0 }, answer).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const kubeApi = new URL(`http://127.0.0.1:${port}`);
@@ -132,6 +133,21 @@ describe('requests and watches', () => {
     const send = () => client.send({ method: 'GET', path: '/api/v1/pods' });
     for (let round = 0; round < 50; round++) await Promise.all([send(), send(), send(), watch(client)]);
     expect(sockets.size).toBeLessThanOrEqual(8);
+  });
+
+  it('keep a connection from one reconciliation to the next', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const sockets = new Set<unknown>();
+    const client = await open(({ socket }, response) => {
+      sockets.add(socket);
+      response.end('{}\n');
+    });
+    for (let round = 0; round < 3; round++) {
+      await client.send({ method: 'GET', path: '/api/v1/pods' });
+      await vi.advanceTimersByTimeAsync(10_000);
+    }
+    expect(sockets.size).toBe(1);
   });
 });
 
