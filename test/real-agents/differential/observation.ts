@@ -39,7 +39,7 @@ export function toObservation(
     ...linesOf(out).map((line): Fact => ['stdout', line]),
     ...linesOf(err).map((line): Fact => ['stderr', line]),
     ...filesIn(home).flatMap((path) => factsOfFile(home, path)),
-    ...withoutRepeatedReads(requests).flatMap(factsOfRequest),
+    ...withoutPollsAndRetries(requests).flatMap(factsOfRequest),
     ...messages.flatMap((message) => factsOfText('WebSocket message', message)),
   ];
   const groups = Map.groupBy(facts, ([key]) => mask(key));
@@ -70,7 +70,7 @@ function factsOfFile(home: string, path: string): Fact[] {
 }
 
 /** How often a program polls, or retries a read or an MCP handshake after a 404, depends on timing. */
-function withoutRepeatedReads(requests: readonly ReceivedRequest[]): readonly ReceivedRequest[] {
+function withoutPollsAndRetries(requests: readonly ReceivedRequest[]): readonly ReceivedRequest[] {
   const keyOf = ({ method, url, headers, body }: ReceivedRequest, at: number): string | number =>
     method === 'GET' || body.includes('"method":"initialize"')
       ? mask(`${method} ${url} ${headers['user-agent']}`)
