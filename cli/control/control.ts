@@ -16,6 +16,7 @@ import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings
 import { createLoopbackAccess } from '../../sidecar/identity/loopback-access.ts';
 import { ACCOUNTS } from '../command/accounts.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { restartAs } from '../command/node-flags.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { systemUser } from '../command/system-user.ts';
 import { CONFIRMATION, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
@@ -93,6 +94,7 @@ export const control: Command<typeof TABLE> = {
       return fail('missing policies: pass --policies PATH, a file or a folder', EXIT.usage);
     if (settings.etcd === undefined)
       return fail('missing etcd address: pass --etcd URL, such as http://127.0.0.1:2379', EXIT.usage);
+    restartAs('replica', invocation);
     try {
       const confirmation = chooseConfirmation(settings.confirmation, terminal);
       const { replica, close } = await start(invocation, confirmation);

@@ -11,6 +11,7 @@ import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { restartAs } from '../command/node-flags.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 
 const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ...ETCD_SETTINGS } as const;
@@ -34,6 +35,7 @@ export const operator: Command<typeof TABLE> = {
   positionals: { max: 0, hint: () => 'This command accepts only flags; see flyball operator --help' },
   run: async (invocation) => {
     const { terminal } = invocation;
+    restartAs('replica', invocation);
     try {
       const running = await start(invocation);
       const stopped = untilStopped();

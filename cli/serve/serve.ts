@@ -17,6 +17,7 @@ import { toStatePlace } from '../../sidecar/state/open-state.ts';
 import { ALWAYS_ON, findAlwaysOnPolicies } from '../always-on/config.ts';
 import { ACCOUNTS } from '../command/accounts.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
+import { restartAs } from '../command/node-flags.ts';
 import { errStyle } from '../command/output-style.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { untilStopped } from '../command/stop-signal.ts';
@@ -29,7 +30,6 @@ import { settingsProblem } from '../local-sidecar/settings-problem.ts';
 import { SERVE_NAME, SHARED_STATE, sharedStateProblem } from '../local-sidecar/shared-state.ts';
 import { createProjectLookup } from '../machine/run-projects.ts';
 import { applySystemSettings } from '../macos/system-settings.ts';
-import { restartWithConcurrentCompiler } from './concurrent-compiler.ts';
 
 const TABLE = {
   ...SIDECAR_SETTINGS,
@@ -86,7 +86,8 @@ export const serve: Command<typeof TABLE> = {
     max: 0,
     hint: (word) => `To govern one command: flyball run -- ${word}`,
   },
-  run: async ({ settings, given, version, terminal, secretEnv }) => {
+  run: async (invocation) => {
+    const { settings, given, version, terminal } = invocation;
     const problem =
       settingsProblem(given) ??
       (settings.sharedState ? sharedStateProblem(given) : undefined) ??
@@ -96,7 +97,7 @@ export const serve: Command<typeof TABLE> = {
       terminal.err(`flyball serve: ${problem}\n`, 'error');
       return EXIT.usage;
     }
-    if (settings.listen) restartWithConcurrentCompiler(process, { ...terminal.env, ...secretEnv?.reveal() });
+    if (settings.listen) restartAs('gateway', invocation);
     await applySystemSettings(terminal, process.platform);
     const started = await start({ settings, version, terminal }).catch(
       (error: unknown): Start => ({ kind: 'failed', problems: [toProblem(error).message] }),

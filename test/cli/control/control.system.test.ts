@@ -1,6 +1,7 @@
 // Real processes on a real etcd: what happens when one of them dies.
 
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -100,6 +101,11 @@ async function startBlackHole(): Promise<URL> {
 }
 
 describe('control plane replicas', () => {
+  it('keep their heap from shrinking, under the pid that the launcher had', async () => {
+    const { pid } = (await start('a')).process;
+    expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')).toContain('--min-semi-space-size=8');
+  });
+
   it('never exceed a limit and keep serving when its owner is killed or a replica joins', {
     timeout: 240_000,
   }, async () => {
