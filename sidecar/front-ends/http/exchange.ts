@@ -250,13 +250,13 @@ export class Exchange implements OpenCall {
       model,
       batch,
       readAgain,
+      held: () => this.#body.setHeld(true),
       decided: (result) => {
         if (result.kind === 'denied') this.#sendDenial(result.recorded);
         else if (model?.changed === undefined) this.#forward({ read, calls }, result, asking);
         else this.#forward(model.changed, result);
       },
     });
-    if (this.#admission.isHeld) this.#body.setHeld(true);
   }
 
   // 4. Respond

@@ -9,6 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { heapBytes } from '../../../core/heap-bytes.ts';
+import { createFolder } from '../../../folder.ts';
 import { sendCall } from '../../../send-call.ts';
 import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
@@ -33,7 +34,7 @@ function bodyOf(bytes: number, { body }: Form = CHAT, more: object = {}): Buffer
 }
 
 /** The upstream discards bodies, and responds only when the test tells it to. */
-async function startSmall(policies = policyOf([TOKENS])) {
+async function startSmall(policies = policyOf([TOKENS]), settings = {}) {
   const calls: ServerResponse[] = [];
   const server = createServer((incoming, response) =>
     incoming.resume().on('end', () => calls.push(response)),
@@ -42,7 +43,7 @@ async function startSmall(policies = policyOf([TOKENS])) {
   onTestFinished(() => server.close().closeAllConnections());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const upstreams = new Map([...everyUpstream({ url }), ['tools', new URL(url)]]);
-  const governed = await start({ policies, parts, settings: { upstreams, grace: 0 } });
+  const governed = await start({ policies, parts, settings: { upstreams, grace: 0, ...settings } });
   const call = (at: number) => until(() => calls[at], Boolean) as Promise<ServerResponse>;
   /** Resolves when the response headers arrive. */
   const send = (body: Buffer, headers: Record<string, string> = {}, path = CHAT.path) => {
@@ -170,6 +171,25 @@ describe('when the memory budget for bodies is exhausted', () => {
     void send(bodyOf(2 * MB), { 'flyball-user': 'ann' });
     await call(1);
     expect((await Promise.race(flood)).outcome).toBe('503 TOO_MUCH_HELD');
+  });
+
+  it.each([
+    ['equal sizes', [3, 3, 3, 3]],
+    ['falling sizes', [3, 2.8, 2.6, 2.4]],
+  ])('a request that only waits for its charge to be saved is not evicted: %s', async (_, sizes) => {
+    const folder = createFolder();
+    onTestFinished(folder.remove);
+    const policies = noDeletes([], '  hideRestrictedTools: true\n');
+    const { send, server } = await startSmall(policies, { state: folder.pathOf('state') });
+    server.on('request', (incoming, response) =>
+      incoming.on('end', () => response.writeHead(200, { 'content-type': 'text/event-stream' }).end()),
+    );
+    // Hiding this tool edits the body, so that its claim leaves no room for the next request.
+    const tools = [{ type: 'function', function: { name: 'delete_file' } }];
+    const answers = await Promise.all(
+      sizes.map((size, at) => send(bodyOf(size * MB, CHAT, { tools }), { 'flyball-user': `user-${at}` })),
+    );
+    expect(answers.map(({ outcome }) => outcome)).toEqual(sizes.map(() => '200'));
   });
 
   it('a WebSocket is closed if its message does not fit in memory', async () => {
