@@ -162,6 +162,8 @@ for (const answer of Object.keys(ANSWERS)) {
   ROWS[`${calls} answers of 30 MB at once, ${answer}`] = () =>
     measure(ALL_RULES, atOnce(calls, chatOf(1_000), { answer }));
 }
+ROWS['120 compressed responses of 30 MB at once'] = () =>
+  measure(ALL_RULES, atOnce(120, chatOf(1_000), { answer: 'compressed' }));
 ROWS['50 compressed responses beside 50 requests, each of 30 MB'] = () =>
   measure(ALL_RULES, together(atOnce(50, chatOf(1_000), { answer: 'compressed' }), atOnce(50, large)));
 for (const [name, row] of Object.entries(ROWS))

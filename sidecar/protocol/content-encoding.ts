@@ -137,22 +137,18 @@ export function decodeResponse(
 
 /**
  * Creates a stream that decodes a response off the event loop; undefined for identity and unknown codings. `first` is
- * the response's first bytes. The stream emits pieces of at most `chunkSize` bytes.
+ * the response's first bytes.
  */
-export function createResponseDecoder(
-  coding: Coding,
-  first: Buffer,
-  chunkSize = constants.Z_DEFAULT_CHUNK,
-): Transform | undefined {
+export function createResponseDecoder(coding: Coding, first: Buffer): Transform | undefined {
   switch (coding) {
     case 'gzip':
-      return createGunzip({ ...cutZlib(), chunkSize });
+      return createGunzip(cutZlib());
     case 'deflate':
-      return (isZlib(first) ? createInflate : createInflateRaw)({ ...cutZlib(), chunkSize });
+      return (isZlib(first) ? createInflate : createInflateRaw)(cutZlib());
     case 'br':
-      return createBrotliDecompress({ ...cutBrotli(), chunkSize });
+      return createBrotliDecompress(cutBrotli());
     case 'zstd':
-      return createZstdDecompress({ ...cutZstd(), chunkSize });
+      return createZstdDecompress(cutZstd());
     case 'identity':
     case 'unknown':
       return undefined;

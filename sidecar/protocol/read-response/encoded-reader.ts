@@ -18,8 +18,6 @@ import { ChunkSpan } from './chunk-span.ts';
 const MAX_ENCODED_BYTES = 524_288;
 /** Maximum decoded size for one-step decoding. Decoding 2 MiB takes about 5 ms. */
 const MAX_DECODED_BYTES = 2_097_152;
-/** A larger response is decoded in pieces of this size. Each piece costs a round trip to another thread. */
-const DECODED_PIECE_BYTES = 262_144;
 
 const EMPTY = Buffer.alloc(0);
 
@@ -107,7 +105,7 @@ export class EncodedReader implements UsageReader {
   /** Starts decoding with the buffered bytes. If there are none, `next` is used to detect the format. */
   private startDecoder(next: Buffer): void {
     const kept = this.copy.buffered ?? EMPTY;
-    const stream = createResponseDecoder(this.coding, kept.length > 0 ? kept : next, DECODED_PIECE_BYTES);
+    const stream = createResponseDecoder(this.coding, kept.length > 0 ? kept : next);
     if (stream === undefined) return;
     this.decoder = new ResponseDecoder(stream, (decoded) => this.read(decoded));
     this.decoder.write(kept);
