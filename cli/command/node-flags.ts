@@ -14,7 +14,7 @@ const STEADY_HEAP = ['--min-semi-space-size=8', '--heap-growing-percent=100', '-
 /** Derives the flags of each role from a sidecar's. */
 const ROLES = {
   gateway: (flags: readonly string[]) => flags.filter((flag) => flag !== SIDECAR_FLAG),
-  replica: (flags: readonly string[]) => [...new Set([...flags, ...STEADY_HEAP])],
+  replica: (flags: readonly string[]) => [...flags, ...STEADY_HEAP.filter((flag) => !flags.includes(flag))],
 };
 
 /** Matches the path of an inherited file descriptor, such as a shell's `<(COMMAND)`. */

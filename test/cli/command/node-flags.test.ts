@@ -32,6 +32,13 @@ describe.each([
     ]);
   });
 
+  it('keeps a flag that is given twice', () => {
+    const preloads = ['-r', './a.cjs', '-r', './b.cjs'];
+    expect(restartsOf([...preloads, ...IMAGE_FLAGS], [])).toEqual([
+      [NODE, [NODE, ...preloads, ...flags, 'main.js'], {}],
+    ]);
+  });
+
   it('does not restart a second time', () => {
     expect(restartsOf(flags, [])).toEqual([]);
   });
