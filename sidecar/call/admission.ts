@@ -45,8 +45,6 @@ export type CallsResult =
 export type SubmittedCalls = AdmittedContent & {
   readonly requests: readonly CallRequest[];
   decided(result: CallsResult): void;
-  /** Called when the calls begin a wait, unless they only wait for the disk. */
-  held?(): void;
   /** Called when the request must be parsed and submitted again. Omit it if parsing does not depend on the rules. */
   readonly readAgain?: (() => void) | undefined;
 };
@@ -251,10 +249,7 @@ export class Admission implements OpenAdmission {
   #hold(run: StepRun, wait: Extract<Objection, { kind: 'wait' }>): void {
     const { clock, admissions } = this.#context;
     if (this.#wait?.run === run) this.#wait.timer?.cancel();
-    else {
-      this.#endWait();
-      if (wait.waitsFor !== 'disk') this.#submission?.held?.();
-    }
+    else this.#endWait();
     const timer = wait.forMs === undefined ? undefined : clock.after(wait.forMs, () => this.wake());
     this.#wait = { ...wait, run, timer, sinceMs: clock.nowMs() };
     admissions.held.add(this);

@@ -25,6 +25,12 @@ import type { ProxyContext } from './proxy-context.ts';
 const STARTING_SECONDS = 2;
 const SENDING_SECONDS = 10;
 
+/**
+ * A request counts as held, and can be evicted, from this call of `onWaiting` on: after 1 to 2 s. A shorter wait is
+ * usually for an owner's reply or for the disk, and frees its memory sooner than the client could retry.
+ */
+const HELD_FROM_TICK = 3;
+
 /** The data that a request retains in addition to its outgoing body. */
 export type BodyCopies = {
   /** The size of the decompressed body. */
@@ -54,6 +60,7 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   #expectedBytes = 0;
   #pressureSeconds = 0;
   #unreadSeconds = 0;
+  #waitingTicks = 0;
   #retainedBytes = 0;
   #work: Promise<unknown> | undefined;
   /** Releases the body. Set while the claim is in the `spare` state. */
@@ -123,12 +130,21 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   /** Call after reading the body, with the sizes of the outgoing bytes and of the retained copies. */
   keep(sentBytes: number, { decodedBytes = 0, copiedBytes = 0 }: BodyCopies): void {
     this.#retainedBytes = Math.max(sentBytes + this.#unusedBytes + decodedBytes, COPIES * copiedBytes);
+    this.#waitingTicks = 0;
     this.#count('busy');
   }
 
-  /** Call this when the request's hold begins or ends. */
-  setHeld(isHeld: boolean): void {
-    this.#count(isHeld ? 'held' : 'busy');
+  /** Call this when the request begins to wait for its decision, and then every second. */
+  onWaiting(): void {
+    this.#waitingTicks += 1;
+    if (this.#waitingTicks === 1) this.#count('busy');
+    else if (this.#waitingTicks === HELD_FROM_TICK) this.#count('held');
+  }
+
+  /** Call this before the body is sent. From then on, it cannot be evicted. */
+  onAllowed(): void {
+    this.#waitingTicks = 0;
+    this.#count('busy');
   }
 
   /**
@@ -220,12 +236,13 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
     if (body.waitingBytes < dueBytes) this.evicted();
   }
 
-  /** A small body is treated as per-connection overhead and is not counted, unless its call is held. */
+  /** A small body is treated as per-connection overhead and is not counted, unless its call is waiting. */
   #count(state: 'busy' | 'held' | 'spare'): void {
     const bytes = this.#retainedBytes;
     this.#endClaim();
-    const headBytes = state === 'held' ? sizeOf(this.#messages.request.fields, 32) : 0;
-    if (state === 'held' || bytes > READ_AHEAD_BYTES)
+    const isWaiting = this.#waitingTicks > 0;
+    const headBytes = isWaiting ? sizeOf(this.#messages.request.fields, 32) : 0;
+    if (isWaiting || bytes > READ_AHEAD_BYTES)
       this.#claim = this.#context.bodyMemory.count(this, state, bytes + headBytes);
   }
 }

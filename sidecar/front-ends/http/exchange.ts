@@ -250,13 +250,13 @@ export class Exchange implements OpenCall {
       model,
       batch,
       readAgain,
-      held: () => this.#body.setHeld(true),
       decided: (result) => {
         if (result.kind === 'denied') this.#sendDenial(result.recorded);
         else if (model?.changed === undefined) this.#forward({ read, calls }, result, asking);
         else this.#forward(model.changed, result);
       },
     });
+    if (this.#admission.isHeld) this.#body.onWaiting();
   }
 
   // 4. Respond
@@ -266,7 +266,7 @@ export class Exchange implements OpenCall {
     const request = this.#request;
     const requestsUsage = asking !== undefined && needsUsage(this.#context, request.upstream, result.allowed);
     if (requestsUsage) request.headers = forOtherBody(request.headers);
-    this.#body.setHeld(false);
+    this.#body.onAllowed();
     this.#missing = calls[0]?.request.missing;
     this.#model?.guardResponse();
     this.#forwarding = createForwarding(this.#context, request, {
@@ -335,6 +335,7 @@ export class Exchange implements OpenCall {
 
   /** Call this every second, after `reportProgress`. */
   tick(): void {
+    if (this.#admission.isHeld) this.#body.onWaiting();
     this.#model?.tick();
     this.#forwarding?.tick();
   }

@@ -8,8 +8,10 @@ import { connect as connectHttp2 } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { SidecarSettings } from '../../../../sidecar/settings/settings.ts';
 import { heapBytes } from '../../../core/heap-bytes.ts';
 import { createFolder } from '../../../folder.ts';
+import { ControlWorld } from '../../../operator/control-world.ts';
 import { sendCall } from '../../../send-call.ts';
 import { idle, useVirtualTime } from '../../../time/virtual-time.ts';
 import { policyOf } from '../../governed.ts';
@@ -34,7 +36,7 @@ function bodyOf(bytes: number, { body }: Form = CHAT, more: object = {}): Buffer
 }
 
 /** The upstream discards bodies, and responds only when the test tells it to. */
-async function startSmall(policies = policyOf([TOKENS]), settings = {}) {
+async function startSmall(policies = policyOf([TOKENS]), settings: Partial<SidecarSettings> = {}) {
   const calls: ServerResponse[] = [];
   const server = createServer((incoming, response) =>
     incoming.resume().on('end', () => calls.push(response)),
@@ -43,7 +45,11 @@ async function startSmall(policies = policyOf([TOKENS]), settings = {}) {
   onTestFinished(() => server.close().closeAllConnections());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const upstreams = new Map([...everyUpstream({ url }), ['tools', new URL(url)]]);
-  const governed = await start({ policies, parts, settings: { upstreams, grace: 0, ...settings } });
+  const governed = await start({
+    policies: settings.control ? undefined : policies,
+    parts,
+    settings: { upstreams, grace: 0, ...settings },
+  });
   const call = (at: number) => until(() => calls[at], Boolean) as Promise<ServerResponse>;
   /** Resolves when the response headers arrive. */
   const send = (body: Buffer, headers: Record<string, string> = {}, path = CHAT.path) => {
@@ -73,6 +79,20 @@ function toAnswer(sent: ReturnType<typeof request>): Promise<{ outcome: string; 
       }),
     );
   });
+}
+
+function startSaving(policies: string) {
+  const folder = createFolder();
+  onTestFinished(folder.remove);
+  return startSmall(policies, { state: folder.pathOf('state') });
+}
+
+/** Each user has a bucket, so that no share is leased before a user's first call. */
+async function startUnderControlPlane(policies: string) {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  const { address } = await world.start(policies.replace('unit:', 'per: [user], unit:'));
+  return startSmall(policies, { control: { addresses: [address], isEncrypted: false } });
 }
 
 /** Requests that await responses occupy 8 of the 16 MiB. */
@@ -173,23 +193,51 @@ describe('when the memory budget for bodies is exhausted', () => {
     expect((await Promise.race(flood)).outcome).toBe('503 TOO_MUCH_HELD');
   });
 
-  it.each([
-    ['equal sizes', [3, 3, 3, 3]],
-    ['falling sizes', [3, 2.8, 2.6, 2.4]],
-  ])('a request that only waits for its charge to be saved is not evicted: %s', async (_, sizes) => {
-    const folder = createFolder();
-    onTestFinished(folder.remove);
-    const policies = noDeletes([], '  hideRestrictedTools: true\n');
-    const { send, server } = await startSmall(policies, { state: folder.pathOf('state') });
-    server.on('request', (incoming, response) =>
-      incoming.on('end', () => response.writeHead(200, { 'content-type': 'text/event-stream' }).end()),
-    );
-    // Hiding this tool edits the body, so that its claim leaves no room for the next request.
-    const tools = [{ type: 'function', function: { name: 'delete_file' } }];
-    const answers = await Promise.all(
-      sizes.map((size, at) => send(bodyOf(size * MB, CHAT, { tools }), { 'flyball-user': `user-${at}` })),
-    );
-    expect(answers.map(({ outcome }) => outcome)).toEqual(sizes.map(() => '200'));
+  it('small requests count against the budget as soon as they wait', async () => {
+    const slot = '{name: slot, unit: Concurrency, max: 5, onLimit: {maxWait: 60s}}';
+    const { send, metrics } = await startSmall(policyOf([slot]));
+    for (let sent = 0; sent < 105; sent++) void send(bodyOf(60_000), { 'x-stainless-timeout': '600' });
+    await until(metrics, (all) => all.includes('flyball_held_calls 100\n'));
+    expect((await send(bodyOf(3 * MB), IMPATIENT)).outcome).toBe('503 TOO_MUCH_HELD');
+  });
+
+  describe.each([
+    ['its charge to be saved', startSaving],
+    ["an owner's reply", startUnderControlPlane],
+  ])('a request that only waits for %s is not evicted', (_, startWith) => {
+    const policies = `${policyOf([TOKENS])}  restrictedTools: [delete_*]\n  hideRestrictedTools: true\n`;
+
+    it.each([
+      ['of equal size', [3, 3, 3, 3]],
+      ['of smaller size', [3, 2.8, 2.6, 2.4]],
+    ])('for requests %s', async (_, sizes) => {
+      const { send, server } = await startWith(policies);
+      server.on('request', (incoming, response) =>
+        incoming.on('end', () => response.writeHead(200, { 'content-type': 'text/event-stream' }).end()),
+      );
+      // Hiding this tool edits the body, so that its claim leaves no room for the next request.
+      const tools = [{ type: 'function', function: { name: 'delete_file' } }];
+      const answers = await Promise.all(
+        sizes.map((size, at) => send(bodyOf(size * MB, CHAT, { tools }), { 'flyball-user': `user-${at}` })),
+      );
+      expect(answers.map(({ outcome }) => outcome)).toEqual(sizes.map(() => '200'));
+    });
+
+    it('for a response that exceeds the budget', async () => {
+      const { send, call, begin } = await startWith(policies);
+      for (const [at, bytes] of [3 * MB, 3 * MB, 0].entries()) {
+        void send(bodyOf(bytes));
+        await call(at);
+      }
+      const buffered = (await call(2)).writeHead(200, { 'content-type': 'application/json' });
+      buffered.write(`{"padding":"${'a'.repeat(20 * MB)}`);
+      // The response grows past the budget during these calls.
+      for (let at = 3; at < 13; at++) {
+        const answer = send(bodyOf(0), { 'flyball-user': `user-${at}` });
+        await Promise.race([answer, begin(at)]);
+        expect((await answer).outcome).toBe('200');
+      }
+    });
   });
 
   it('a WebSocket is closed if its message does not fit in memory', async () => {
