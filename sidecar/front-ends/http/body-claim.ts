@@ -14,7 +14,7 @@ import { COPIES, type ResponseMemory } from '../../protocol/response/response-me
 import { fieldValue, sizeOf } from '../../transport/http1/fields.ts';
 import { type BodyGate, READ_AHEAD_BYTES } from '../../transport/http1/incoming-body.ts';
 import type { Messages } from '../../transport/http1/request-handler.ts';
-import type { Claim, Claimant } from './body-memory.ts';
+import type { Claim, Claimant, ClaimState } from './body-memory.ts';
 import { tooMuchBuffered } from './http-denials.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
@@ -26,10 +26,10 @@ const STARTING_SECONDS = 2;
 const SENDING_SECONDS = 10;
 
 /**
- * A request counts as held, and can be evicted, from this call of `onWaiting` on: after 1 to 2 s. A shorter wait is
- * usually for an owner's reply or for the disk, and frees its memory sooner than the client could retry.
+ * A request counts as held from this tick of its wait on, which is after 1 to 2 s. A shorter wait is usually for an
+ * owner's reply or for the disk, and frees its memory sooner than the client could retry.
  */
-const HELD_FROM_TICK = 3;
+const HELD_FROM_TICK = 2;
 
 /** The data that a request retains in addition to its outgoing body. */
 export type BodyCopies = {
@@ -134,16 +134,19 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
     this.#count('busy');
   }
 
-  /** Call this when the request begins to wait for its decision, and then every second. */
-  onWaiting(): void {
+  /** Call this when the request begins to wait for its decision. A large body keeps its busy claim for now. */
+  onWait(): void {
+    if (this.#claim === undefined) this.#count('deciding');
+  }
+
+  /** Call this every second while the request waits for its decision. */
+  onWaitTick(): void {
     this.#waitingTicks += 1;
-    if (this.#waitingTicks === 1) this.#count('busy');
-    else if (this.#waitingTicks === HELD_FROM_TICK) this.#count('held');
+    if (this.#waitingTicks === HELD_FROM_TICK) this.#count('held');
   }
 
   /** Call this before the body is sent. From then on, it cannot be evicted. */
   onAllowed(): void {
-    this.#waitingTicks = 0;
     this.#count('busy');
   }
 
@@ -237,10 +240,10 @@ export class BodyClaim implements BodyGate, Claimant, ResponseMemory {
   }
 
   /** A small body is treated as per-connection overhead and is not counted, unless its call is waiting. */
-  #count(state: 'busy' | 'held' | 'spare'): void {
+  #count(state: ClaimState): void {
     const bytes = this.#retainedBytes;
     this.#endClaim();
-    const isWaiting = this.#waitingTicks > 0;
+    const isWaiting = state === 'deciding' || state === 'held';
     const headBytes = isWaiting ? sizeOf(this.#messages.request.fields, 32) : 0;
     if (isWaiting || bytes > READ_AHEAD_BYTES)
       this.#claim = this.#context.bodyMemory.count(this, state, bytes + headBytes);

@@ -38,16 +38,20 @@ const PARTY_SHARE = 1 / 2;
 /** Waiting claims may together buffer this fraction of the budget, on top of the budget itself. */
 const WAITING_SHARE = 1 / 8;
 
+/** Claims in the `deciding` state cannot be evicted while they together use at most this fraction of the budget. */
+const DECIDING_SHARE = 1 / 8;
+
 /** Reading a body of this size takes about as long as a full garbage collection. */
 const HUGE_CLAIM_BYTES = 16 * MIB;
 
 /**
  * The state of a claim.
  * - busy: the body is being read, decided or sent. It cannot be evicted.
+ * - deciding: a small body's call has just begun to wait. It can be evicted only in a flood of such calls.
  * - held: the call is held. It can be evicted in favor of a caller that uses less memory.
  * - spare: the body is kept only in case it is needed again. It can be evicted in favor of any other claim.
  */
-type ClaimState = 'busy' | 'held' | 'spare';
+export type ClaimState = 'busy' | 'deciding' | 'held' | 'spare';
 
 export interface Claimant {
   /** Identifies the caller, for fair sharing. Called only when memory is scarce. */
@@ -286,7 +290,7 @@ export class BodyMemory {
   #makeRoom(next: Claim | undefined): boolean {
     if (next !== undefined && sumOf(this.#claimsInState('busy')) + next.bytes > this.#maxBytes) return false;
     while (!this.#evictSpare(next?.bytes ?? 0)) {
-      const held = this.#claimsInState('held');
+      const held = this.#evictable();
       const heaviest = this.#choose(next === undefined ? held : [...held, next], 'most');
       if (heaviest === next) return false;
       this.#evict(heaviest);
@@ -304,6 +308,12 @@ export class BodyMemory {
     const mayFit = this.#bytes + bytes - sumOf(spare()) <= this.#maxBytes;
     while (mayFit && this.#bytes + bytes > this.#maxBytes) this.#evict(this.#choose(spare(), 'most'));
     return mayFit;
+  }
+
+  /** Returns the claims of undecided calls that may be evicted. */
+  #evictable(): Claim[] {
+    const [held, deciding] = [this.#claimsInState('held'), this.#claimsInState('deciding')];
+    return sumOf(deciding) > DECIDING_SHARE * this.#maxBytes ? [...held, ...deciding] : held;
   }
 
   #claimsInState(state: ClaimState): Claim[] {

@@ -256,7 +256,7 @@ export class Exchange implements OpenCall {
         else this.#forward(model.changed, result);
       },
     });
-    if (this.#admission.isHeld) this.#body.onWaiting();
+    if (this.#admission.isHeld) this.#body.onWait();
   }
 
   // 4. Respond
@@ -335,7 +335,7 @@ export class Exchange implements OpenCall {
 
   /** Call this every second, after `reportProgress`. */
   tick(): void {
-    if (this.#admission.isHeld) this.#body.onWaiting();
+    if (this.#admission.isHeld) this.#body.onWaitTick();
     this.#model?.tick();
     this.#forwarding?.tick();
   }

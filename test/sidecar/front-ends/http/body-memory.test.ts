@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { BodyMemory, budgetBytesOf, type Claim } from '../../../../sidecar/front-ends/http/body-memory.ts';
+import {
+  BodyMemory,
+  budgetBytesOf,
+  type Claim,
+  type ClaimState,
+} from '../../../../sidecar/front-ends/http/body-memory.ts';
 
 const MIB = 2 ** 20;
 
@@ -18,7 +23,7 @@ function createMemory(isGateway = false) {
   const add = (text: string, bufferedBytes = 0): void => {
     const [use, [party = '', user = '', session = '', ...digits] = ''] = text.split(' ');
     const [at, bytes, claimant] = [claims.length, Number(digits.join('')), claimantOf(party, user, session)];
-    if (use === 'busy' || use === 'held' || use === 'spare') claims.push(memory.count(claimant, use, bytes));
+    if (use !== 'wait') claims.push(memory.count(claimant, use as ClaimState, bytes));
     else claims.push(memory.wait(claimant, bytes, bufferedBytes, () => events.push(`granted ${at}`)));
   };
   const settled = async (): Promise<string[]> => {
@@ -47,6 +52,12 @@ describe('buffering responses with a 16-byte memory budget', () => {
       [5, 1],
       ['busy bus11'],
       [false, false],
+    ],
+    [
+      'a response does not wait for small calls that are being decided',
+      [9, 9],
+      ['deciding bus1'],
+      [true, false],
     ],
     ['spare bodies are evicted for responses', [5, 1], ['spare bus11'], [true, true]],
   ])('%s', (_, sizes, others, growing) => {
@@ -84,6 +95,12 @@ describe('buffering requests with a 16-byte memory budget', () => {
     ],
     ['as many requests as necessary are evicted', 'held aus9, held bus10, held cus8', 'evicted 1, evicted 0'],
     ['a body that is being sent is never evicted', 'busy aus12, busy bus12', ''],
+    ['a few small calls that are being decided are not evicted', 'busy aus12, busy bus12, deciding cus2', ''],
+    [
+      "a flood of small calls that are being decided does not evict another caller's held request",
+      'busy aus11, held bus2, deciding cus1, deciding cus1, deciding cus1, deciding cus1',
+      'evicted 5',
+    ],
     ['a spare body is evicted before a held one', 'held aus10, spare bus3, held cus4', 'evicted 1'],
     ['spare bodies are evicted for a new body', 'spare aus8, spare bus7, wait cus9', 'evicted 0, granted 2'],
     [
@@ -181,5 +198,11 @@ it("at a gateway, one party's busy requests leave half of the budget to the othe
   expect(await settled()).toEqual(['granted 2']);
   expect(memory.reserve(claimantOf('c', 'u', 's'), 1)).toBeDefined();
   memory.release(claims[0]);
+  expect(await settled()).toEqual(['granted 1']);
+});
+
+it("at a gateway, a party's small calls that are being decided do not keep its large request waiting", async () => {
+  const { add, settled } = createMemory(true);
+  for (const claim of ['deciding aus1', 'wait aus9']) add(claim);
   expect(await settled()).toEqual(['granted 1']);
 });
